@@ -94,6 +94,13 @@ export const ownedKinds = [
     ],
   },
   {
+    what: "a network of Docker or podman, with its stopped containers",
+    owner: "the owner of the network in which its containers have run",
+    seenBy: "the operator",
+    atEnd: "It stays while it has containers. They cannot start in another owner's network of the same name.",
+    keys: ["runtime-networks/"],
+  },
+  {
     what: "a published port of a node",
     owner: "the tenant of its container; Heddle's own listeners keep theirs",
     seenBy: "its tenant; another one is told only that the port is taken",

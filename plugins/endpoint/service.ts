@@ -6,6 +6,7 @@
  * container run one after another.
  */
 
+import type { Ip } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { AttachedEndpoint, PublishedPort } from "../../overlay/index.ts";
@@ -107,9 +108,12 @@ export class EndpointService {
   /**
    * Detaches every endpoint that has lost its leases, including one whose attach is in progress. Returns all
    * errors.
+   * @param revoked addresses that count as lost, although they are still leased
    */
-  detachVoid(): Promise<readonly unknown[]> {
-    const isVoid = (endpoint: Endpoint) => !hasLeases(endpoint, this.#options.addresses);
+  detachVoid(revoked: readonly Ip[] = []): Promise<readonly unknown[]> {
+    const isVoid = (endpoint: Endpoint) =>
+      !hasLeases(endpoint, this.#options.addresses) ||
+      (endpoint.phase === "attached" && endpoint.addresses.some(({ ip }) => revoked.includes(ip)));
     const refs = this.#journal.list().filter(isVoid);
     return this.#forEach(refs, ({ request }) =>
       this.#inTurn("detach", request, async () => {

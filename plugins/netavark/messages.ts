@@ -22,6 +22,7 @@ const flag = z.enum(["true", "false"]);
 
 /** A podman network. `options` are those of `podman network create -o`. */
 export const podmanNetwork = z.looseObject({
+  id: z.string().max(128).optional(),
   name: z.string().min(1),
   internal: z.boolean().default(false),
   subnets: z.array(z.unknown()).nullish(),

@@ -146,7 +146,7 @@ export class NetavarkPlugin {
       containerId,
       ifname: requested.interface_name,
       network: fabricNetwork(network),
-      origin: { plugin: "podman", name: network.name },
+      origin: { plugin: "podman", name: network.name, ...(network.id && { id: network.id }) },
       addresses: requested.static_ips ?? [],
       labels: labelsOf(container),
       podman: await this.#settingsOf(container),

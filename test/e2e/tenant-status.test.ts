@@ -58,6 +58,26 @@ test("a port that a program of the host has too is a problem of the container's 
   await expect.poll(() => problemsOf("physics"), patiently).toEqual([]);
 });
 
+test("a container that outlasts its tenant's network loses its interface", async () => {
+  cluster.fabric.ask(
+    s1,
+    "network",
+    "create",
+    "genomics-batch",
+    "--tenant",
+    "genomics",
+    "--pool",
+    "10.77.0.0/16",
+  );
+  await allApplied(s1);
+  const container = cluster.container(s2);
+  await cluster.cniWith(s2, { type: "heddle", network: "genomics-batch" }).add(container.attachment);
+  const addresses = () => container.run(["ip", "-o", "address"]);
+  expect(addresses()).toContain("10.77.");
+  cluster.fabric.ask(s1, "network", "rm", "genomics-batch", "--force");
+  await expect.poll(addresses, patiently).not.toContain("10.77.");
+});
+
 test("a node that is down replaces its failing checks, and concerns only the tenants that use it", async () => {
   const Check = { TTL: "10m", Status: "warning" };
   await cluster.registered(n1, { Name: "physics-db", Address: address, Port: 80, Check });

@@ -57,7 +57,8 @@ import { endpointTenants, openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths, nodePathsMax } from "./node-paths.ts";
 
-const cutOffCause = "as the node lost its data directory, or the address has another owner";
+const cutOffCause =
+  "as the node lost its data directory, the address has another owner, or a tenant's network is gone";
 
 const cutOffWarning = `removed the interface of a running container, ${cutOffCause}; recreate the container`;
 

@@ -26,8 +26,8 @@ async function node() {
     state.published = ports;
     return holds.follow();
   };
-  const isFree = (network: string, hostPort?: number) =>
-    !holds.reservedPorts(network)(portAt("0.0.0.0", hostPort));
+  const isFree = (network: string, hostPort?: number, ofService?: string) =>
+    !holds.reservedPorts(network, () => ofService)(portAt("0.0.0.0", hostPort));
   const reboot = async () => {
     state.published = [];
     holds = await open();
@@ -44,6 +44,15 @@ test("the port of a tenant's container passes to another tenant only after the h
   expect(isFree("genomics", 8081)).toBe(true);
   await clock.advance(portHoldMs);
   expect(isFree("genomics")).toBe(true);
+});
+
+test("a tenant gets its port back after a reboot, although the operator has registered a service there since", async () => {
+  const { clock, publish, isFree, reboot } = await node();
+  await publish(ofPhysics);
+  await reboot();
+  expect([8080, 8081].map((port) => isFree("physics", port, "a service"))).toEqual([true, false]);
+  await clock.advance(portHoldMs);
+  expect(isFree("physics", 8080, "a service")).toBe(false);
 });
 
 test("a tenant gets neither the operator's port at once, nor its predecessor's", async () => {

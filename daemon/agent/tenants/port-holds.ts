@@ -56,15 +56,21 @@ export class PortHolds {
     return this.#saves.join();
   }
 
-  reservedPorts(network: string): ReservedPorts {
+  /** @param unlessHeld reserves further ports, except those that the network's owner has had until now */
+  reservedPorts(network: string, unlessHeld: ReservedPorts = () => undefined): ReservedPorts {
     this.#update();
     const owner = this.#identity(this.#options.tenancy().ofNetwork(network));
     // A port that is still published counts too, because its container may be gone before the runtime says so.
     const others = this.#holds.filter((hold) => owner !== "" && hold.owner !== owner);
-    return (port) =>
-      others.some((hold) => collides(hold.port, port))
-        ? "another owner, until two minutes after its container"
-        : undefined;
+    const own = this.#holds.filter((hold) => hold.owner === owner);
+    return (port) => {
+      const isSame = (hold: Hold) => collides(hold.port, port) && hold.port.hostIp === port.hostIp;
+      const isHeld = others.some((hold) => collides(hold.port, port));
+      return (
+        (own.some(isSame) ? undefined : unlessHeld(port)) ??
+        (isHeld ? "another owner, until two minutes after its container" : undefined)
+      );
+    };
   }
 
   #update(): void {

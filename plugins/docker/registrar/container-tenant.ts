@@ -33,7 +33,7 @@ export function bypassProblems({ attachments, otherAddresses = [] }: ContainerFa
   if (attachments.length === 0 || otherAddresses.length === 0) return [];
   return [
     {
-      summary: `Docker also lists it at ${otherAddresses[0]}, outside of its tenant, where the rules for tenants do not apply`,
+      summary: `it also has the address ${otherAddresses[0]}, outside of its tenant, where the rules for tenants do not apply`,
       fix: "recreate it with only the tenant's networks",
     },
   ];

@@ -35,6 +35,7 @@ const assignedOffsetSchema = z.object({
   name: z.string().min(1),
   offset: z.int().min(1),
   goneAtMs: z.number().optional(),
+  tenant: z.string().optional(),
 });
 
 const wireguardSchema = z.object({

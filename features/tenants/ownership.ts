@@ -128,7 +128,7 @@ export const ownedKinds = [
     owner: byPrefix,
     seenBy: "those who see the service",
     atEnd:
-      "It stays with the name for a day, so a successor's service of that name gets it. Others get it sooner only if the range is full, and the tenant reserves more than its share.",
+      "No other tenant gets it for a day, nor does a successor, unless the range is full and the tenant reserves more than its share. The loss of the store ends that time.",
     keys: ["service-addresses/names/"],
     tables: ["heddle_services"],
   },

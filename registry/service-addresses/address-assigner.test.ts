@@ -43,7 +43,14 @@ async function fabric(range = ranges) {
       return addresses;
     });
   onTestFinished(() => registry.close());
-  return { clock, store, registry, writer, failures, start, register, addressOf };
+  const put = async (key: string, record: object) =>
+    registry.applied((await store.txn({ success: [putRecord(key, record)] })).revision);
+  const addLab = (createdAtMs: number) => put(`${tenantsPrefix}lab`, { createdAtMs });
+  const remove = async (name: string) => {
+    await writer.deregisterService("n1", name);
+    await vi.waitFor(() => expect(registry.serviceAddresses(name)).toEqual([]));
+  };
+  return { clock, store, registry, writer, failures, start, register, addressOf, put, addLab, remove };
 }
 
 test("a service with the metadata gets one address per family, which a restart keeps", async () => {
@@ -150,4 +157,71 @@ test("a clock that is far ahead does not end the reservation of a removed servic
   expect(await reserved()).toBe(1);
   await clock.advance(serviceAddressHoldMs);
   expect(await reserved()).toBe(0);
+});
+
+test.each(["a successor", "the operator"])(
+  "%s gets another address for a tenant's name, and the former one is held for a day",
+  async (next) => {
+    const { clock, store, start, register, addressOf, addLab, remove } = await fabric();
+    const offsets = async () => (await store.range("service-addresses/names/")).items.length;
+    await addLab(1);
+    start();
+    await register("lab-db");
+    const first = await addressOf("lab-db");
+    await remove("lab-db");
+    await register("lab-db");
+    expect(await addressOf("lab-db")).toEqual(first);
+    await remove("lab-db");
+    await store.txn({ success: [{ op: "delete", key: `${tenantsPrefix}lab` }] });
+    if (next === "a successor") await addLab(2);
+    await register("lab-db");
+    expect(await addressOf("lab-db")).not.toEqual(first);
+    expect(await offsets()).toBe(2);
+    await clock.advance(serviceAddressHoldMs + 2 * sweepMs);
+    await vi.waitFor(async () => expect(await offsets()).toBe(1));
+  },
+);
+
+test("the address of a removed tenant does not count as the operator's in a full range", async () => {
+  const { store, failures, start, register, addressOf, addLab, remove } = await fabric([
+    parseCidr("240.72.0.0/30"),
+  ]);
+  await addLab(1);
+  start();
+  for (const name of ["lab-db", "web"]) await register(name);
+  await addressOf("lab-db");
+  await remove("lab-db");
+  await store.txn({ success: [{ op: "delete", key: `${tenantsPrefix}lab` }] });
+  await register("api");
+  await vi.waitFor(() => expect(failures).toMatchObject([{ code: "REGISTRY_LIMIT" }]));
+});
+
+test.each([
+  ["in use", undefined, true],
+  ["released by this tenant", 6, true],
+  ["released by a predecessor", 4, false],
+])("a record of 0.9.0 that is %s", async (_, goneAtMs, isKept) => {
+  const { store, start, register, addressOf, put, addLab } = await fabric();
+  await addLab(5);
+  await put(assignedOffsetKey("lab-db"), { name: "lab-db", offset: 7, goneAtMs });
+  await register("lab-db");
+  start();
+  const stored = async () =>
+    `${Buffer.from((await store.range(assignedOffsetKey("lab-db"))).items[0]?.value ?? [])}`;
+  await expect.poll(stored).toContain("lab/5");
+  expect((await addressOf("lab-db"))[0] === "240.72.0.7").toBe(isKept);
+});
+
+test("a running service keeps its address when a tenant adopts it, is lost, and is added again", async () => {
+  const { store, start, register, addressOf, addLab } = await fabric();
+  start();
+  await register("lab-db");
+  const first = await addressOf("lab-db");
+  const stored = async () =>
+    `${Buffer.from((await store.range(assignedOffsetKey("lab-db"))).items[0]?.value ?? [])}`;
+  for (const createdAtMs of [1, 0, 2]) {
+    await addLab(createdAtMs);
+    await expect.poll(stored).toContain(`lab/${createdAtMs}`);
+    expect(await addressOf("lab-db")).toEqual(first);
+  }
 });

@@ -3,13 +3,16 @@
  * one server per store at a time (daemon/server/singletons.ts), so two services never get the same one: the store
  * refuses writes of an earlier worker.
  *
- * Cost: one transaction for up to `writesPerTxnMax` services that appear or disappear. Any other change costs a
+ * An address belongs to a service of one tenant. If the name passes to a successor or to the operator, its service gets another
+ * address, and the former one stays reserved under a name that no service has.
+ *
+ * Cost: one transaction for up to `servicesPerTxnMax` services that appear or disappear. Any other change costs a
  * look at the metadata of the service's instances.
  */
 import type { Cidr } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { tenantShare } from "../../base/tenancy/index.ts";
+import { identityOf, type TenantRecord, tenantShare } from "../../base/tenancy/index.ts";
 import type { Ages, Store, Write } from "../../store/index.ts";
 import {
   decodeAssignedOffset,
@@ -35,7 +38,8 @@ export interface AddressAssignerOptions {
 
 /** How long the address of a removed service is reserved for it. */
 export const serviceAddressHoldMs = 86_400_000;
-const writesPerTxnMax = 64;
+/** A service needs up to three of the 128 operations of a transaction. */
+const servicesPerTxnMax = 42;
 const retryMs = 1000;
 const sweepMs = 600_000;
 const servicePrefix = "service:";
@@ -81,7 +85,11 @@ export class AddressAssigner {
         options.onFailure(error);
       },
     });
+    let { tenants } = options.registry.acl;
     this.#unsubscribe = options.registry.onChange(({ topics }) => {
+      if (tenants !== options.registry.acl.tenants)
+        for (const name of this.#assigned.keys()) this.#dirty.add(name);
+      tenants = options.registry.acl.tenants;
       for (const topic of topics)
         if (topic.startsWith(servicePrefix)) this.#dirty.add(topic.slice(servicePrefix.length));
       if (this.#needsLoad || this.#dirty.size > 0) this.#runner.request();
@@ -107,7 +115,7 @@ export class AddressAssigner {
     }
     if (this.#needsLoad) await this.#load();
     while (this.#dirty.size > 0 && !this.#runner.isClosed) {
-      const names = [...this.#dirty].slice(0, writesPerTxnMax);
+      const names = [...this.#dirty].slice(0, servicesPerTxnMax);
       for (const name of names) this.#dirty.delete(name);
       // The last write to a key counts: a service may disappear and lose its address in the same step.
       const writes = new Map<string, Write>();
@@ -146,15 +154,22 @@ export class AddressAssigner {
   /** Returns the writes that a service needs now. */
   #planWrites(name: string): readonly KeyWrite[] {
     const known = this.#assigned.get(name);
+    const nowMs = this.#options.clock.wallMs();
+    const tenant = known && this.#ownerOf(known);
     if (this.#options.registry.hasInstance(name, asksForAddress)) {
+      if (known && tenant !== this.#identityFor(name)) {
+        const { offset, goneAtMs = nowMs } = known;
+        const held = { name: `${name} held ${offset}`, offset, goneAtMs, tenant };
+        return [this.#drop(known), this.#put(held), ...this.#assign(name)];
+      }
       const fits = known !== undefined && known.offset <= offsetsIn(this.#ranges);
       if (!fits) return this.#assign(name);
-      return known.goneAtMs === undefined ? [] : [this.#put({ name, offset: known.offset })];
+      const isCurrent = known.goneAtMs === undefined && known.tenant === tenant;
+      return isCurrent ? [] : [this.#put({ name, offset: known.offset, tenant })];
     }
     this.#waiting.delete(name);
     if (!known) return [];
-    const nowMs = this.#options.clock.wallMs();
-    if (known.goneAtMs === undefined) return [this.#put({ ...known, goneAtMs: nowMs })];
+    if (known.goneAtMs === undefined) return [this.#put({ ...known, goneAtMs: nowMs, tenant })];
     const revision = this.#revisions.get(assignedOffsetKey(name));
     const hasLasted = revision !== undefined && this.#options.ages.hasLasted(revision, serviceAddressHoldMs);
     return hasLasted && nowMs - known.goneAtMs >= serviceAddressHoldMs ? [this.#drop(known)] : [];
@@ -173,16 +188,43 @@ export class AddressAssigner {
       this.#taken.size < max ? freeOffset(name, count, (each) => this.#taken.has(each)) : undefined;
     if (offset === undefined) this.#wait(name, max);
     else this.#waiting.delete(name);
-    return offset === undefined ? drops : [...drops, this.#put({ name, offset })];
+    return offset === undefined
+      ? drops
+      : [...drops, this.#put({ name, offset, tenant: this.#identityFor(name) })];
   }
 
   /** An address passes to another tenant within its holding time only if its tenant has reserved more than its share. */
   #reusableFor(name: string, max: number): readonly AssignedOffset[] {
-    const { tenancy } = this.#options.registry;
     const gone = this.#assigned.values().filter(({ goneAtMs }) => goneAtMs !== undefined);
-    return [...Map.groupBy(gone, (each) => tenancy.ofName(each.name))].flatMap(([tenant, own]) =>
-      tenant === tenancy.ofName(name) || own.length > Math.ceil(max * tenantShare) ? own : [],
+    return [...Map.groupBy(gone, (each) => this.#ownerOf(each))].flatMap(([tenant, own]) =>
+      tenant === this.#identityFor(name) || own.length > Math.ceil(max * tenantShare) ? own : [],
     );
+  }
+
+  #tenantOf(name: string): TenantRecord | undefined {
+    const { tenancy } = this.#options.registry;
+    return tenancy.tenants.get(tenancy.ofName(name) ?? "");
+  }
+
+  /** Returns the identity of the tenant that has the name now. */
+  #identityFor(name: string): string | undefined {
+    const tenant = this.#tenantOf(name);
+    return tenant && identityOf(tenant);
+  }
+
+  /**
+   * Returns the identity of the address's tenant. A record without one comes from release 0.9.0, or from before an adoption. A
+   * running service also keeps its address while its tenant's record is lost and added again; a lost tenant has the time 0.
+   */
+  #ownerOf({ name, tenant, goneAtMs }: AssignedOffset): string | undefined {
+    const current = this.#tenantOf(name);
+    if (!current) return tenant;
+    const isSame =
+      tenant === undefined
+        ? current.createdAtMs <= (goneAtMs ?? Number.POSITIVE_INFINITY)
+        : goneAtMs === undefined &&
+          (current.createdAtMs === 0 || tenant === identityOf({ ...current, createdAtMs: 0 }));
+    return isSame ? identityOf(current) : tenant;
   }
 
   #put(record: AssignedOffset): KeyWrite {

@@ -35,6 +35,8 @@ export interface AssignedOffset {
   readonly offset: number;
   /** The service is gone since this time; its address stays reserved for a while. */
   readonly goneAtMs?: number | undefined;
+  /** The identity of the service's tenant. Release 0.9.0 ignores it, and writes none. */
+  readonly tenant?: string | undefined;
 }
 
 /** Number of usable offsets, which start at 1: the first and the last address of a range are left out. */

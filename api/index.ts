@@ -27,8 +27,13 @@ export { readQuery } from "./consul/json/query-json.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export type { LogEntry } from "./consul/routes/monitor.ts";
-export { assertSnapshotSize, packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
-export type { Snapshot } from "./consul/snapshot/snapshot.ts";
+export {
+  assertSnapshotSize,
+  packForRestore,
+  packSnapshot,
+  unpackSnapshot,
+} from "./consul/snapshot/archive.ts";
+export { type Snapshot, tenantsOf } from "./consul/snapshot/snapshot.ts";
 export { Spool } from "./consul/snapshot/spool.ts";
 export { createApi } from "./create-api.ts";
 export type {

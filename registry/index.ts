@@ -218,6 +218,14 @@ export {
   type RestoreStep,
   restoreActions,
 } from "./snapshot/restore-plan.ts";
+export {
+  type LeftOut,
+  leftOutText,
+  SavedOwners,
+  type SavedTenant,
+  savedTenants,
+  tenantsInStore,
+} from "./snapshot/saved-owners.ts";
 export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } from "./snapshot/selection.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";

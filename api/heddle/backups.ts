@@ -6,10 +6,12 @@ import {
   entryKinds,
   type Rights,
   restoreActions,
+  type SavedTenant,
   type Selection,
   type SnapshotRecord,
 } from "../../registry/index.ts";
 import { snapshotBytesMax } from "../consul/snapshot/archive.ts";
+import { tenantsOf } from "../consul/snapshot/snapshot.ts";
 import { unpackUpload } from "../consul/snapshot/upload.ts";
 import { badRequest } from "../http/query.ts";
 import { empty } from "../http/request.ts";
@@ -38,6 +40,10 @@ function shapes() {
   const result = z.strictObject({
     counts: z.record(action, z.int()),
     steps: z.array(step).describe("At most `restoreListedMax` per action."),
+    leftOut: z
+      .array(z.strictObject({ tenant: z.string(), entries: z.int(), reason: z.string() }))
+      .exactOptional()
+      .describe("The tenants whose entries are skipped, because these would change their owner."),
   });
   const outcome = z.strictObject({
     file: z.string().max(4096),
@@ -60,6 +66,8 @@ export interface RestoreRequest {
   /** Deletes the selected entries that the records lack. */
   readonly prunes: boolean;
   readonly isDryRun: boolean;
+  /** The tenants of the backup. Without them, each entry goes to the current owner of its name. */
+  readonly tenants?: readonly SavedTenant[] | undefined;
 }
 
 export interface BackupBackend {
@@ -79,7 +87,7 @@ export function backupOperations(
   const { result, outcome } = shapes();
   const names = (description: string) => z.array(z.string()).exactOptional().describe(description);
   const running = new Shares({ max: restoreLimits.restoresMax });
-  const restore = async (call: Call, request: Omit<RestoreRequest, "records">) => {
+  const restore = async (call: Call, request: Omit<RestoreRequest, "records">, adopts: boolean) => {
     const bytesMax = authorize(call.rights(), request.selection);
     const { tenant = "" } = call.rights();
     if (!running.enter(tenant))
@@ -88,8 +96,9 @@ export function backupOperations(
         `restore a backup: ${restoreLimits.restoresMax} restores are in progress; try again`,
       );
     try {
-      const { records } = await unpackUpload(call.request, bytesMax);
-      return json(call, await backend.restore({ ...request, records }));
+      const snapshot = await unpackUpload(call.request, bytesMax);
+      const tenants = adopts ? undefined : tenantsOf(snapshot);
+      return json(call, await backend.restore({ ...request, records: snapshot.records, tenants }));
     } finally {
       running.leave(tenant);
     }
@@ -108,6 +117,7 @@ export function backupOperations(
         policy: names("Network policies to restore: `NETWORK/NAME`, `NETWORK/*` or `*`."),
         all: flag.describe("Restore all user data."),
         prune: flag.describe("Delete the chosen entries that the backup lacks."),
+        adopt: flag.describe("Also restore the entries whose tenant is gone, or is another one by now."),
         "dry-run": flag.describe("Return the steps, and change nothing."),
       }),
       body: "bytes",
@@ -115,7 +125,11 @@ export function backupOperations(
       handle(call, { query }) {
         const { key: keys = [], prefix: prefixes = [], policy: policies = [], all = false } = query;
         const selection = { keys, prefixes, policies, all };
-        return restore(call, { selection, prunes: !!query.prune, isDryRun: !!query["dry-run"] });
+        return restore(
+          call,
+          { selection, prunes: !!query.prune, isDryRun: !!query["dry-run"] },
+          !!query.adopt,
+        );
       },
     }),
     operation({

@@ -73,7 +73,7 @@ export function readTenant(key: string, stored: unknown): TenantRecord | undefin
 }
 
 /** Tells a tenant from earlier and later ones of its name. */
-export function identityOf({ name, createdAtMs }: TenantRecord): string {
+export function identityOf({ name, createdAtMs }: Pick<TenantRecord, "name" | "createdAtMs">): string {
   return `${name}/${createdAtMs}`;
 }
 

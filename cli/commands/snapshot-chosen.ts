@@ -3,11 +3,23 @@
  * records, so the keys of the CA and the ACL tokens in a complete backup never leave this process.
  */
 import { buffer } from "node:stream/consumers";
-import { packSnapshot, type RestoreResult, type Snapshot } from "../../api/index.ts";
+import {
+  packForRestore,
+  packSnapshot,
+  type RestoreResult,
+  type Snapshot,
+  tenantsOf,
+} from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
-import { type RestoreAction, type Selection, selectRecords } from "../../registry/index.ts";
+import {
+  type LeftOut,
+  leftOutText,
+  type RestoreAction,
+  type Selection,
+  selectRecords,
+} from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 
@@ -18,6 +30,7 @@ export interface SelectionFlags {
   readonly userData?: boolean;
   readonly prune?: boolean;
   readonly dryRun?: boolean;
+  readonly adopt?: boolean;
   readonly store?: string;
 }
 
@@ -80,14 +93,27 @@ export async function restoreChosen(
   const { body } = await client.upload(
     "PUT",
     `${path}${dryRun}`,
-    packSnapshot({ datacenter, revision, at }, chosen),
+    archiveOf({ head, records }, chosen, options),
   );
   const result: RestoreResult = JSON.parse(body.toString());
   const source = `${file} (datacenter ${datacenter}, saved ${at})`;
   return { facts: { file, ...head, dryRun, ...result }, text: restoreText(source, result, dryRun) };
 }
 
-function restoreText(source: string, { counts, steps }: RestoreResult, isDryRun: boolean): string {
+/** An adoption omits the backup's tenants. Servers of earlier releases would refuse or ignore a parameter. */
+export function archiveOf(snapshot: Snapshot, records: Snapshot["records"], { adopt }: SelectionFlags) {
+  const { datacenter, revision, at } = snapshot.head;
+  return packForRestore(
+    { datacenter, revision, at, tenants: adopt ? undefined : tenantsOf(snapshot) },
+    records,
+  );
+}
+
+export function leftOutLines(leftOut: readonly LeftOut[] = []): readonly string[] {
+  return leftOut.map((each) => printable(leftOutText(each)));
+}
+
+function restoreText(source: string, { counts, steps, leftOut }: RestoreResult, isDryRun: boolean): string {
   const wordOf = (action: RestoreAction) => shown[action][isDryRun ? 0 : 1];
   const lines = [...Map.groupBy(steps, ({ action }) => action)].flatMap(([action, all]) => {
     const line = (text: string, remark = remarks[action]) =>
@@ -108,5 +134,5 @@ function restoreText(source: string, { counts, steps }: RestoreResult, isDryRun:
   const end = isDryRun
     ? `dry run of ${source}: would be ${sums}. Nothing was changed`
     : `restored from ${source}: ${sums}`;
-  return [...lines, end].join("\n");
+  return [...lines, ...leftOutLines(leftOut), end].join("\n");
 }

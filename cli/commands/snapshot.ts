@@ -6,9 +6,10 @@ import { packSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { tenantOfName } from "../../base/tenancy/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
-import { declaredSetsPrefix, Registry, selectableNames } from "../../registry/index.ts";
+import { declaredSetsPrefix, type LeftOut, Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { type BackupJob, runBackupJob } from "../backup-job.ts";
@@ -23,7 +24,14 @@ import { exitSoon } from "../exit.ts";
 import { duration, type RemoteOptions, type StoreFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { Progress } from "../progress.ts";
-import { restoreChosen, type SelectionFlags, selectionFlags, selectionOf } from "./snapshot-chosen.ts";
+import {
+  archiveOf,
+  leftOutLines,
+  restoreChosen,
+  type SelectionFlags,
+  selectionFlags,
+  selectionOf,
+} from "./snapshot-chosen.ts";
 
 type RestoreOptions = RemoteOptions & Pick<StoreFlags, "store">;
 type SaveOptions = RestoreOptions & {
@@ -131,14 +139,13 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
   }
-  const deletedSets = (isCompleteStore ? [] : await storedSetNames(options)).filter(
-    (name) => !records.some(({ key }) => key === declaredSetsPrefix + name),
-  );
+  const sets = isCompleteStore ? [] : await storedSetNames(options);
+  let leftOut: readonly LeftOut[] = [];
   progress.step("restoring");
   if (spec === undefined) {
-    const { datacenter, revision, at } = head;
-    const archive = packSnapshot({ datacenter, revision, at }, records);
-    await connect(options).upload("PUT", "/v1/snapshot", progress.counted(archive));
+    const archive = archiveOf({ head, records }, records, options);
+    const { body } = await connect(options).upload("PUT", "/v1/snapshot", progress.counted(archive));
+    if (body.length > 0) ({ leftOut } = JSON.parse(body.toString()));
   } else {
     const { wasEmpty } = await withStore(spec, access, (store) =>
       restoreFullBackup(store, systemClock, records),
@@ -147,14 +154,28 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
     const rollback = { isKnown: true, marks: () => [] };
     if (!wasEmpty) await (await openStore(spec, { clock: systemClock, access, rollback })).close();
   }
+  const untouched = new Set(leftOut.map(({ tenant }) => tenant));
+  const deletedSets = sets.filter(
+    (name) => !tenantOfName(name, untouched) && !records.some(({ key }) => key === declaredSetsPrefix + name),
+  );
+  const restored = records.length - leftOut.reduce((sum, { entries }) => sum + entries, 0);
   const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
   const lost =
     deletedSets.length > 0
       ? `\nDeleted the sets that the snapshot lacks: ${someOf(deletedSets)}. To keep one, run \`heddle apply FILE --adopt\`.`
       : "";
   return {
-    facts: { file, ...head, records: records.length, ...(deletedSets.length > 0 && { deletedSets }) },
-    text: `restored ${file}: ${count(records.length, "record")} of revision ${head.revision}${next}${lost}`,
+    facts: {
+      file,
+      ...head,
+      records: restored,
+      ...(deletedSets.length > 0 && { deletedSets }),
+      ...(leftOut.length > 0 && { leftOut }),
+    },
+    text: [
+      ...leftOutLines(leftOut),
+      `restored ${file}: ${count(restored, "record")} of revision ${head.revision}${next}${lost}`,
+    ].join("\n"),
   };
 }
 

@@ -65,6 +65,10 @@ export function defineSnapshot(program: Command): void {
       "restore all keys, rules for key history, network policies, prepared queries and external nodes",
     )
     .option("--prune", "also delete the chosen entries that the file lacks")
+    .option(
+      "--adopt",
+      "also restore the entries whose tenant is gone or is another one by now; the current owner of their names gets them",
+    )
     .option("--dry-run", "show what would be created, changed, deleted and left alone, and change nothing")
     .addHelpText(
       "after",
@@ -76,6 +80,8 @@ the CA stay as they are.
 Without these options, a snapshot of the user data replaces all keys, rules for key history, network policies, sets,
 prepared queries and external nodes. Those that the file lacks are deleted. ACL tokens, ACL policies and the policies from
 Kubernetes stay.
+
+Both ways leave out the entries that would pass to another tenant or to the operator, and name their tenants.
 
 Without these options, a complete backup, saved with --all, is written directly into an empty store. Name that store with
 --store, or in the configuration file.`,

@@ -245,7 +245,7 @@ export const ownedKinds = [
     owner: "the operator; a tenant can export its own keys",
     seenBy: "no tenant",
     atEnd:
-      "It keeps the tenant's data. A restore gives them to the tenant that then has the name, or else to the operator, so restore only chosen prefixes from a backup with a removed tenant.",
+      "It keeps the tenant's data. A restore into the running fabric leaves them out, and names the tenant. With `--adopt`, it gives them to the tenant that then has the name, or else to the operator.",
     keys: ["reports/backups"],
   },
   {

@@ -1,13 +1,17 @@
 /**
  * Compares the chosen entries of a backup with the fabric, and decides what a restore does with each. Pure.
  *
- * Always holds: no step changes an entry that a session, a set or an agent owns. Such a step is skipped, with its reason.
+ * Always holds: no step changes an entry that a session, a set or an agent owns, or gives one to another tenant. Such a step is skipped, with its reason.
  */
 
+import { isFabricError } from "../../base/errors/index.ts";
 import { shellWord } from "../../base/text/index.ts";
+import type { ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
+import { assertNotMisplaced } from "../tenancy/misplaced-services.ts";
+import type { SavedOwners } from "./saved-owners.ts";
 import { type EntryKind, entryKinds, isSelected, type Selection } from "./selection.ts";
-import { currentEntries, isOfFabric, isSameEntry, type UserEntry } from "./user-entries.ts";
+import { currentEntries, isOfFabric, isSameEntry, type UserEntry, userEntry } from "./user-entries.ts";
 
 /** `keep`: the backup lacks the entry. `same`: the entry equals that of the backup. */
 export const restoreActions = ["create", "change", "delete", "skip", "keep", "same"] as const;
@@ -30,6 +34,8 @@ export interface RestoreTarget {
   readonly selection: Selection;
   /** Deletes the selected entries that the backup lacks. */
   readonly prunes: boolean;
+  /** Absent if the backup does not record its tenants, or if the current owners of the names adopt its entries. */
+  readonly owners?: SavedOwners | undefined;
 }
 
 const sectionOfKind: Partial<Record<EntryKind, string>> = {
@@ -62,13 +68,15 @@ export class RestorePlanner {
     const desired = byId(saved);
     const current = byId(chosen);
     const extra = [...current].filter(([id]) => !desired.has(id));
-    return [
-      ...[...desired].map(([id, entry]) => this.toRestore(entry, current.get(id))),
-      ...extra.map(([, entry]) => this.toPrune(entry)),
-    ].toSorted((a, b) => entryKinds.indexOf(a.entry.kind) - entryKinds.indexOf(b.entry.kind));
+    const steps = [...desired].map(([id, entry]) => this.toRestore(entry, current.get(id)));
+    return [...withoutOrphanedChecks(steps), ...extra.map(([, entry]) => this.toPrune(entry))].toSorted(
+      (a, b) => entryKinds.indexOf(a.entry.kind) - entryKinds.indexOf(b.entry.kind),
+    );
   }
 
   toRestore(entry: UserEntry, current: UserEntry | undefined): RestoreStep {
+    const refusal = this.#target.owners?.refusal(entry);
+    if (refusal) return { action: "skip", entry, current, reason: refusal };
     if (current && isSameEntry(entry, current)) return { action: "same", entry, current };
     const reason = this.#ownerOf(current ?? entry) ?? this.#conflictOf(entry, current);
     return reason
@@ -78,7 +86,8 @@ export class RestorePlanner {
 
   toPrune(entry: UserEntry): RestoreStep {
     // No backup has a key with a TTL, so its absence means nothing.
-    if (!this.#target.prunes || (entry.kind === "key" && entry.data.lease !== undefined))
+    const { prunes, owners } = this.#target;
+    if (!prunes || (entry.kind === "key" && entry.data.lease !== undefined) || owners?.refusal(entry))
       return { action: "keep", entry, current: entry };
     const reason = this.#ownerOf(entry) ?? this.#dependentOf(entry);
     return { action: reason ? "skip" : "delete", entry, current: entry, ...(reason && { reason }) };
@@ -101,6 +110,7 @@ export class RestorePlanner {
   #conflictOf({ kind, data }: UserEntry, current: UserEntry | undefined): string | undefined {
     if (kind === "policy" && !this.#target.networks.has(data.metadata.namespace ?? ""))
       return `network ${data.metadata.namespace} does not exist; create it first with \`heddle network create\``;
+    if (kind === "service") return misplacement(this.#target.registry, data);
     return kind === "check" && current?.kind === "check" && current.data.serviceId !== data.serviceId
       ? "the check now belongs to another service; deregister it first"
       : undefined;
@@ -113,11 +123,41 @@ export class RestorePlanner {
     if (node === undefined) return undefined;
     if (registry.sessionsOfNode(node).length > 0)
       return `node ${node} has a session; stop the program that has the session first`;
+    const isLeftAlone = (service: ServiceRecord) =>
+      this.#target.owners?.refusal(userEntry("service", service));
+    if (entry.kind === "node" && registry.servicesOfNode(node).some(isLeftAlone))
+      return "it has a service of a tenant that the restore leaves alone; deregister that service first";
     const isDeclared = ({ id }: { readonly id: string }) => this.#owners.has(`services/${entry.name}/${id}`);
     return entry.kind === "node" && registry.servicesOfNode(node).some(isDeclared)
       ? "a set declares one of its services; change the set's file"
       : undefined;
   }
+}
+
+/** Returns why the catalog would refuse the service, such as an address that is in another tenant's pool by now. */
+function misplacement(registry: RegistryReads, record: ServiceRecord): string | undefined {
+  try {
+    assertNotMisplaced(registry, [{ kind: "service", verb: "set", index: 0, record }]);
+    return undefined;
+  } catch (error) {
+    if (!isFabricError(error, "TENANT_BOUNDARY")) throw error;
+    return "its address leads to a tenant that it does not belong to; register it again with its current address";
+  }
+}
+
+/** The catalog refuses a check whose service does not exist. */
+function withoutOrphanedChecks(steps: readonly RestoreStep[]): readonly RestoreStep[] {
+  const missing = new Map(
+    steps.flatMap(({ entry, current, reason }) =>
+      entry.kind === "service" && !current ? [[entry.name, reason]] : [],
+    ),
+  );
+  return steps.map((step) => {
+    const { kind, data } = step.entry;
+    const isNew = kind === "check" && step.action === "create";
+    const reason = isNew && missing.get(`${data.node.toLowerCase()}/${data.serviceId}`);
+    return reason ? { ...step, action: "skip", reason: "its service is skipped; restore that first" } : step;
+  });
 }
 
 function nodeOf({ kind, data }: UserEntry): string | undefined {

@@ -13,6 +13,10 @@ const networkSchema = z.object({
   pools: z.array(z.object({ cidr: cidrSchema })),
 });
 
+export function decodeNetwork(value: Uint8Array): PooledNetwork | undefined {
+  return decode(networkSchema, value);
+}
+
 export class TenancyState {
   /** By store key. */
   readonly #networks = new Map<string, PooledNetwork & { readonly revision: number }>();
@@ -29,7 +33,7 @@ export class TenancyState {
 
   /** A damaged network has no pools here. The pool authority reports it. */
   put({ key, value, modRevision }: StoreItem): void {
-    this.#networks.set(key, { name: "", pools: [], ...decode(networkSchema, value), revision: modRevision });
+    this.#networks.set(key, { name: "", pools: [], ...decodeNetwork(value), revision: modRevision });
     this.#current = undefined;
   }
 

@@ -21,6 +21,7 @@ const withoutState = [
   "policy rm --timeout",
   "policy rm --wait",
   "service release-address",
+  "snapshot restore --adopt",
   "token create --address",
   "token create --one-address",
 ];

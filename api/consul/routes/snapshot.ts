@@ -2,19 +2,25 @@
  * `/v1/snapshot`: everything that people wrote, as one archive of a single revision.
  */
 import { FabricError } from "../../../base/errors/index.ts";
-import { snapshotRecords } from "../../../registry/index.ts";
+import {
+  entriesIn,
+  leftOutText,
+  SavedOwners,
+  savedTenants,
+  snapshotRecords,
+} from "../../../registry/index.ts";
 import type { RouteBackends } from "../../access/route-backends.ts";
 import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
 import { assertDatacenter, readMode } from "../../blocking/read-mode.ts";
 import { badRequest } from "../../http/query.ts";
 import { type ApiResponse, empty } from "../../http/request.ts";
-import type { Call, Route } from "../../http/route.ts";
+import { type Call, json, type Route } from "../../http/route.ts";
 import { packForConsul, packSnapshot } from "../snapshot/archive.ts";
 import { unpackUpload } from "../snapshot/upload.ts";
 
 /** The routes read and replace everything, so they use the unfiltered registry and check for that right. */
 export interface SnapshotContext
-  extends Pick<ReadContext, "registry" | "defaultPolicy" | "writes">,
+  extends Pick<ReadContext, "registry" | "defaultPolicy" | "writes" | "warnings">,
     Pick<RouteBackends, "unfiltered" | "setRecords"> {
   readonly wallMs: () => number;
 }
@@ -35,7 +41,10 @@ export function snapshotRoute(context: SnapshotContext): Route {
     return {
       status: 200,
       headers,
-      body: pack({ datacenter: registry.datacenter, revision, at }, records),
+      body: pack(
+        { datacenter: registry.datacenter, revision, at, tenants: savedTenants(everything.tenancy) },
+        records,
+      ),
     };
   };
 
@@ -45,8 +54,21 @@ export function snapshotRoute(context: SnapshotContext): Route {
     assertDatacenter(query, registry.datacenter);
     const { head, records } = await unpackUpload(request);
     if (head.version === 2) throw backupRefused();
-    await context.writes(call).restoreSnapshot(records);
-    return empty();
+    await registry.barrier();
+    const everything = context.unfiltered(call);
+    const tenants = query.flag("adopt", "Invalid value for ?adopt") ? undefined : head.tenants;
+    const hasTenants = tenants && tenants.length + everything.tenancy.tenants.size > 0;
+    const owners = hasTenants ? new SavedOwners(tenants, everything.tenancy, entriesIn(records)) : undefined;
+    if (!owners?.leftOut.length) {
+      await context.writes(call).restoreSnapshot(records);
+      return empty();
+    }
+    const current = [...snapshotRecords(everything, await context.setRecords?.()).records];
+    await context.writes(call).restoreSnapshot(owners.replacement(records, current));
+    // Consul's command shows neither the body nor the header, so the log has the warning too.
+    const { leftOut } = owners;
+    const warnings = leftOut.map((each) => `the restore of a snapshot has ${leftOutText(each)}`);
+    return json(call, { leftOut }, context.warnings.headers(warnings));
   };
 
   return { path: "/v1/snapshot", methods: { GET: save, PUT: restore } };

@@ -58,6 +58,11 @@ export async function* packForConsul(about: AboutSnapshot, records: Iterable<Sna
   yield* compressed(writeConsulArchive(about, records));
 }
 
+/** Packs records for a server. JSON lines have no room for tenants, but every release reads them. */
+export function packForRestore(about: AboutSnapshot, records: readonly SnapshotRecord[]): ByteStream {
+  return (about.tenants ? packForConsul : packSnapshot)(about, records);
+}
+
 function compressed(parts: Iterable<Uint8Array> | ByteStream): ByteStream {
   const gzip = createGzip({ level: 6 });
   // A failure destroys the stream, so its reader gets the error.

@@ -2,7 +2,7 @@
  * A snapshot in the container of Consul's, so that `consul snapshot save` verifies it and `inspect` counts its
  * records. It is a tar file (Consul's snapshot/archive.go) with three entries:
  *
- *   meta.json    Raft's metadata, and the head of the snapshot as `Heddle`
+ *   meta.json    Raft's metadata, the head of the snapshot as `Heddle`, and its tenants as `HeddleTenants`
  *   state.bin    MessagePack: {LastIndex}, then a type and {Key, Value} per record; values are in Heddle's encoding
  *   SHA256SUMS   of both
  *
@@ -38,7 +38,13 @@ const textBytesMax = 1024 * 1024;
 /** Consul's message types, by which `inspect` groups the records. */
 const types = { register: 0, kv: 2, preparedQuery: 7, systemMetadata: 31 } as const;
 
-const metaSchema = z.object({ Index: z.number(), Heddle: z.unknown().optional() });
+const metaSchema = z.object({
+  Index: z.number(),
+  Heddle: z.unknown().optional(),
+  HeddleTenants: z
+    .array(z.object({ name: z.string(), createdAtMs: z.number(), networks: z.array(z.string()) }))
+    .optional(),
+});
 const recordSchema = z.strictObject({ Key: z.string(), Value: z.instanceof(Uint8Array) });
 
 /** Returns the tar file. @param records must yield the same records each time */
@@ -56,7 +62,13 @@ export async function* writeConsulArchive(
   const mtime = new Date(about.at);
   const raft = { Version: foreignVersion, ID: `heddle-${about.revision}-${mtime.getTime()}`, Term: 0 };
   const meta = Buffer.from(
-    JSON.stringify({ ...raft, Index: about.revision, Size: size, Heddle: headOf(about) }),
+    JSON.stringify({
+      ...raft,
+      Index: about.revision,
+      Size: size,
+      Heddle: headOf(about),
+      HeddleTenants: about.tenants,
+    }),
   );
   const sums = Buffer.from(checksums(meta, hash));
   const { readable, controller } = createTarPacker();
@@ -144,7 +156,8 @@ export async function readConsulArchive(tar: ByteStream, take: TakeRecord): Prom
 
 function headIn(meta: Buffer): SnapshotHead {
   const { data } = metaSchema.safeParse(JSON.parse(meta.toString()));
-  if (!data || data.Heddle !== undefined) return readHead(data?.Heddle);
+  if (!data || data.Heddle !== undefined)
+    return { ...readHead(data?.Heddle), ...(data?.HeddleTenants && { tenants: data.HeddleTenants }) };
   throw new FabricError(
     "API_SNAPSHOT_FOREIGN",
     "read snapshot: Consul wrote this file; restore it in Consul, then move the keys with `consul kv export` and `heddle kv import`. Nothing was changed",

@@ -1,7 +1,7 @@
 /** The content of a snapshot and the errors of reading it, common to both archive formats. */
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { SnapshotRecord } from "../../../registry/index.ts";
+import { type SavedTenant, type SnapshotRecord, tenantsInStore } from "../../../registry/index.ts";
 import type { ByteStream } from "../../http/request.ts";
 
 /** Records are written in parts of about this size. */
@@ -29,7 +29,7 @@ const headSchema = z.union([
 ]);
 const versionMax = 2;
 
-export type SnapshotHead = z.infer<typeof headSchema>;
+export type SnapshotHead = z.infer<typeof headSchema> & Pick<AboutSnapshot, "tenants">;
 
 export interface AboutSnapshot {
   readonly datacenter: string;
@@ -37,6 +37,8 @@ export interface AboutSnapshot {
   readonly at: string;
   /** `whole`: the complete store with its secrets; absent: what people wrote. */
   readonly content?: "whole";
+  /** The tenants at that time. Only Consul's container has room for them, because earlier releases refuse an unknown field of the head. */
+  readonly tenants?: readonly SavedTenant[] | undefined;
 }
 
 export interface Snapshot {
@@ -47,7 +49,12 @@ export interface Snapshot {
 /** Gets each record of an archive that may still turn out to be damaged. */
 export type TakeRecord = (record: SnapshotRecord) => void;
 
-export function headOf(about: AboutSnapshot): object {
+/** Returns undefined for a snapshot of the user data that does not record its tenants. */
+export function tenantsOf({ head, records }: Snapshot): readonly SavedTenant[] | undefined {
+  return head.version === 2 ? tenantsInStore(records) : head.tenants;
+}
+
+export function headOf({ tenants: _, ...about }: AboutSnapshot): object {
   return { heddle: "snapshot", version: about.content ? 2 : 1, ...about };
 }
 

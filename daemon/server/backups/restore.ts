@@ -28,6 +28,7 @@ import {
   type RestoreStep,
   registryLimits,
   restoreActions,
+  SavedOwners,
   selectRecords,
   type TxnOperation,
   userEntry,
@@ -51,7 +52,7 @@ const attemptsMax = 8;
 /** @throws REGISTRY_SNAPSHOT_NO_MATCH, REGISTRY_SNAPSHOT_INVALID, REGISTRY_SNAPSHOT_BLOCKED, errors of the writers */
 export async function restoreUserData(
   options: RestoreOptions,
-  { records, selection, prunes, isDryRun }: RestoreRequest,
+  { records, selection, prunes, isDryRun, tenants }: RestoreRequest,
 ): Promise<RestoreResult> {
   const { store, registry, pools } = options;
   const saved = entriesIn(selectRecords(records, selection));
@@ -60,7 +61,8 @@ export async function restoreUserData(
   await registry.barrier();
   const networks = new Set((await pools.networks()).map(({ name }) => name));
   const sets = entriesIn((await store.range(declaredSetsPrefix)).items);
-  const planner = new RestorePlanner({ registry, networks, sets, selection, prunes });
+  const owners = tenants && new SavedOwners(tenants, registry.tenancy, saved);
+  const planner = new RestorePlanner({ registry, networks, sets, selection, prunes, owners });
   const steps = planner.plan(saved);
   const blocked = steps.find(({ action, entry }) => action === "skip" && isNamed(selection, entry));
   if (blocked)
@@ -70,8 +72,9 @@ export async function restoreUserData(
     );
   const work = steps.filter(isWrite);
   assertWritable(options, work);
-  if (isDryRun) return resultOf(steps);
-  return resultOf([...(await write(options, planner, work)), ...steps.filter((step) => !isWrite(step))]);
+  const taken = isDryRun ? work : await write(options, planner, work);
+  const result = resultOf([...taken, ...steps.filter((step) => !isWrite(step))]);
+  return owners?.leftOut.length ? { ...result, leftOut: [...owners.leftOut] } : result;
 }
 
 function assertWritable(options: RestoreOptions, work: readonly RestoreStep[]): void {

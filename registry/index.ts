@@ -179,7 +179,12 @@ export { type CommittedChange, committedChangeKey, finishPolicyChange } from "./
 export { PublicAddressBook } from "./public-addresses/address-book.ts";
 export type { PublicWish } from "./public-addresses/plan-claim.ts";
 export { usableAddresses } from "./public-addresses/public-facts.ts";
-export { readPublicRecords, serviceOfOwner, serviceOwner } from "./public-addresses/public-record.ts";
+export {
+  readPublicRecords,
+  recordSchema as publicRecordSchema,
+  serviceOfOwner,
+  serviceOwner,
+} from "./public-addresses/public-record.ts";
 export { wishOf } from "./public-addresses/service-wish.ts";
 export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";

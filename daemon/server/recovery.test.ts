@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
-import { Recovery } from "../../ipam/index.ts";
-import { MemoryStore, type Store } from "../../store/index.ts";
+import { parseJson } from "../../base/text/index.ts";
+import { encodeInventory, Recovery } from "../../ipam/index.ts";
+import { publicAddressPrefix } from "../../registry/index.ts";
+import { MemoryStore, putRecord, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { recoveryBackend, watchRecovery } from "./recovery.ts";
 
@@ -79,4 +81,38 @@ test("a report from before the server's start counts as missing, until the node 
   expect((await other.status()).rebuilt?.missing).toEqual([]);
   await other.restate("n1", inventory, { name: "n1" });
   expect((await restarted.finish([], vi.fn())).reported).toHaveLength(1);
+});
+
+test("a recovery takes the public addresses from the latest copy on a node of the operator", async () => {
+  const clock = new ManualClock();
+  const store = new MemoryStore({ clock });
+  const keyOf = (last: number) => `${publicAddressPrefix}192.0.2.${last}`;
+  await store.txn({ success: [putRecord(keyOf(2), { owner: "service/shop-web" })] });
+  const recovery = new Recovery(store, clock);
+  await recovery.begin();
+  const report = (node: string, revision: number, records: unknown[], tenant?: string) => {
+    const lease = { node, epoch: 1, reclaimAfterMs: 1, storeId: store.id, hasLeft: false };
+    const publicAddresses = { revision, records };
+    const inventory = { ...lease, blocks: [], statics: [], networks: [], peers: [], publicAddresses };
+    return recovery.restate(node, encodeInventory(inventory), { name: node }, { tenant });
+  };
+  const held = { owner: "service/lab-old", releasedAtMs: 5, tenant: "lab/1" };
+  await report("behind", 5, [[keyOf(1), { owner: "service/earlier" }]]);
+  await report("gone", 98, [[keyOf(1), { owner: "service/gone" }]]);
+  await report("of-lab", 99, [[keyOf(1), { owner: "service/lab-web" }]], "lab");
+  await report("latest", 7, [
+    [keyOf(1), { owner: "service/shop-web" }],
+    [keyOf(3), held],
+    [keyOf(4), "damaged"],
+    ["kv/other", held],
+  ]);
+  const writer = { upsertNode: vi.fn(), setLive: vi.fn() };
+  await recoveryBackend(async () => recovery, writer, store, clock).finish(["gone"]);
+  const { items } = await store.range("");
+  const others = items.filter(({ key }) => !key.startsWith("ipam/"));
+  expect(others.map(({ key, value }) => [key, parseJson(value)])).toEqual([
+    [keyOf(1), { owner: "service/shop-web" }],
+    [keyOf(2), { owner: "service/shop-web", releasedAtMs: clock.wallMs() }],
+    [keyOf(3), held],
+  ]);
 });

@@ -80,7 +80,7 @@ const running: Problem = {
 export function recoveryBackend(
   open: () => Promise<Recovery>,
   writer: Pick<RegistryWrites, "upsertNode" | "setLive">,
-  store: Pick<Store, "grantLease">,
+  store: Pick<Store, "grantLease" | "range" | "txn">,
   clock: Clock,
 ): RecoveryBackend {
   // A recovery may have begun long before a server could accept reports.
@@ -89,7 +89,9 @@ export function recoveryBackend(
     const leftMs = Math.max(sinceMs, startedAtMs) + reportWithinMs - clock.wallMs();
     return leftMs > 0 && { waitMs: Math.ceil(Math.min(leftMs, reportWithinMs)) };
   };
-  const enroll = async (nodes: readonly ReportedInventory[]) => {
+  const enroll = async (nodes: readonly ReportedInventory[], witnesses: readonly ReportedInventory[]) => {
+    const { recoverPublicAddresses } = await import("./recovered-public-addresses.ts");
+    await recoverPublicAddresses(store, witnesses, clock.wallMs());
     for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
     // A lease per node, because a shared one could run out while thousands of nodes are written.
     for (const { node } of nodes) await writer.setLive(node, (await store.grantLease(reportWithinMs)).id);

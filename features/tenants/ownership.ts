@@ -136,7 +136,8 @@ export const ownedKinds = [
     what: "a public address",
     owner: "the tenant of its service",
     seenBy: "those who see the service",
-    atEnd: "No other tenant gets it for a day, nor does a successor. The loss of the store ends that time.",
+    atEnd:
+      "No other tenant gets it for a day, nor does a successor. After the loss of the store, the nodes bring back its owner.",
     keys: ["service-addresses/public/"],
     holdings: ["public address"],
   },

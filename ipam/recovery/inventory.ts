@@ -28,6 +28,8 @@ export interface NodeInventory extends Pick<NodeLease, "node" | "epoch" | "recla
   readonly peers: readonly string[];
   /** The addresses that containers have. Absent up to 0.9.0, and if they exceed the size of a report. */
   readonly used?: readonly UsedAddress[];
+  /** The node's copy of the records of public addresses; this module does not interpret it. Absent as `used` is. */
+  readonly publicAddresses?: unknown;
   /** The server sets it, from the node's certificate. */
   readonly tenant?: string | undefined;
   /** The last renewal that the node knows. The server sets it, from the node's hello. */
@@ -44,9 +46,11 @@ export function nodesAfter(node: string, names: Iterable<string>): readonly stri
 
 /**
  * Encodes an inventory within its maximum size; if necessary it omits networks in which the node holds nothing,
- * and leaves them to other nodes, and then the used addresses.
+ * and leaves them to other nodes, and then the used addresses. The public addresses get only the room that is left.
  */
-export function encodeInventory(inventory: NodeInventory): string {
+export function encodeInventory({ publicAddresses, ...inventory }: NodeInventory): string {
+  const complete = JSON.stringify({ ...inventory, publicAddresses });
+  if (complete.length <= inventoryBytesMax) return complete;
   const text = encodeWithNetworks(inventory);
   if (text.length <= inventoryBytesMax) return text;
   const { used: _, ...shorter } = inventory;

@@ -130,12 +130,12 @@ export class Recovery {
 
   /**
    * Adopts the inventories. `gone`: nodes that the operator confirms to have no running container; their
-   * addresses become free. `enroll` is called with the adopted nodes before any node can join.
+   * addresses become free. `enroll` is called before any node can join, with the adopted nodes and with all that are not gone.
    * @throws IPAM_RECOVERY_STATE, IPAM_RECOVERY_CONFLICT
    */
   async finish(
     gone: readonly string[],
-    enroll: (nodes: readonly ReportedInventory[]) => Promise<void>,
+    enroll: (nodes: readonly ReportedInventory[], witnesses: readonly ReportedInventory[]) => Promise<void>,
   ): Promise<RecoveryStatus> {
     const action = "finish the recovery";
     const { unchanged, offset } = await this.#gathering(action);
@@ -153,7 +153,11 @@ export class Recovery {
     const left = reported.filter(({ hasLeft, used }) => hasLeft && !used).map(({ node }) => node);
     await this.#guarded(unchanged, [...writes, ...this.#giveUp([...gone, ...left])], action);
     const confirmedGone = new Set(gone);
-    await enroll(reported.filter(({ node, hasLeft }) => !hasLeft && !confirmedGone.has(node)));
+    const witnesses = reported.filter(({ node }) => !confirmedGone.has(node));
+    await enroll(
+      witnesses.filter(({ hasLeft }) => !hasLeft),
+      witnesses,
+    );
     const done: RecoveryMark = { phase: "done", offset: Math.max(offset, rebuilt.offset) };
     const lastCreatedAtMs = Math.max(0, ...rebuilt.plan.networks.map(({ createdAtMs }) => createdAtMs));
     await this.#guarded(

@@ -20,6 +20,7 @@ import { ipv4Of } from "../lab/test-cluster.ts";
 import { letEverybodyReadNames } from "../lab/twin-tenants.ts";
 
 const admin = randomUUID();
+const publicAddress = "10.77.1.200";
 let lab: Lab;
 let host: Host;
 let up: Background;
@@ -32,12 +33,22 @@ const addTenant = (...args: string[]) =>
   (JSON.parse(heddle("tenant", "add", ...args, "--json")) as NewTenant).token.secret;
 const http = (token: string, path: string, ...options: string[]) =>
   host.run(["curl", "-sS", "-H", `X-Consul-Token: ${token}`, ...options, `http://127.0.0.1:8500/v1/${path}`]);
+const publicOwners = () => http(admin, "heddle/public-addresses");
 const tenantsRow = () => componentsOf(host).find(({ name }) => name === "tenants");
 
 async function start(): Promise<void> {
   const file = join(lab.directory, "admin.token");
   writeFileSync(file, admin);
-  const options = ["--node", host.name, "--acl", "deny", "--acl-initial-token-file", file];
+  const options = [
+    "--node",
+    host.name,
+    "--acl",
+    "deny",
+    "--acl-initial-token-file",
+    file,
+    "--public-range",
+    `${publicAddress}-${publicAddress}`,
+  ];
   up = await startServer(host, { role: "up", options });
 }
 
@@ -46,7 +57,12 @@ async function serve(tenant: string, token: string): Promise<void> {
   const runtime = new CniRuntime({ binDirs: [host.binDir], conf: host.confDir, enter: host.enter });
   const { attachment } = host.addContainer(tenant);
   const Address = ipv4Of(await waitFor("an address", () => runtime.add(attachment)));
-  const service = JSON.stringify({ Name: `${tenant}-db`, Address, Port: 80 });
+  const service = JSON.stringify({
+    Name: `${tenant}-db`,
+    Address,
+    Port: 80,
+    Meta: { "heddle-virtual-advertise": `${tenant === "late"}` },
+  });
   http(token, "agent/service/register", "--fail-with-body", "-XPUT", "-d", service);
 }
 
@@ -61,10 +77,22 @@ beforeAll(async () => {
   heddle("snapshot", "save", backup, "--all");
   heddle("tenant", "rm", "lab", "--yes");
   for (const tenant of ["lab", "late"]) await serve(tenant, addTenant(tenant));
+  await waitFor("the public address", () => publicOwners().includes("late-db"));
+  heddle("wait");
   await up.stop();
   for (const suffix of ["", "-wal", "-shm"]) rmSync(storeFile() + suffix, { force: true });
   heddle("snapshot", "restore", backup, "--store", `sqlite:${storeFile()}`);
   await start();
+  // This service of the operator asks for the only public address before any agent has registered its own again.
+  const Service = {
+    Service: "rival",
+    Address: "192.0.2.9",
+    Port: 80,
+    Meta: { "heddle-virtual-advertise": "true" },
+  };
+  const rival = JSON.stringify({ Node: "outside", Address: "192.0.2.9", Service });
+  http(admin, "catalog/register", "--fail-with-body", "-XPUT", "-d", rival);
+  await waitFor("the rival's address", () => publicOwners().includes("rival"));
   await waitFor("the end of the recovery", () => heddle("recover", "finish"), 90_000);
 }, 240_000);
 afterAll(() => lab?.dispose());
@@ -76,6 +104,11 @@ test("both tenants stay closed, also to the predecessor's token, and the status 
   await expect
     .poll(() => host.tryRun(host.heddle("status", "--fabric")).stdout)
     .toMatch(/tenant lab is missing.*heddle tenant add lab.*tenant late is missing/s);
+});
+
+test("a public address from after the backup is held for its tenant, and returns to its service", async () => {
+  await expect.poll(publicOwners, { timeout: 20_000 }).toContain("late-db");
+  http(admin, "catalog/deregister", "--fail-with-body", "-XPUT", "-d", '{"Node":"outside"}');
 });
 
 test("the fix of the status gives each tenant its containers and services back", async () => {

@@ -299,7 +299,9 @@ export class Dataplane {
   /** Returns this node's inventory, for servers that lost the address plan; undefined if it has never had a node lease. */
   inventory(): string | undefined {
     const { current } = this.nodeLease;
-    return current && nodeInventory(this.#options.self.name, current, this.ipam, this.view);
+    return (
+      current && nodeInventory(this.#options.self.name, current, this.ipam, this.view, this.#options.fabric)
+    );
   }
 
   /** Gives up claims and addresses that another node has. @throws IPAM_UNAVAILABLE */

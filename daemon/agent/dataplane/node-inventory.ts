@@ -1,5 +1,7 @@
 /** The report of a node's claims, from which servers rebuild a lost address plan. */
+import type { ViewHandle } from "../../../control/index.ts";
 import { encodeInventory, type NodeIpam, nodesAfter } from "../../../ipam/index.ts";
+import { publicAddressPrefix } from "../../../registry/index.ts";
 import type { NodeLeaseHolder } from "../node/node-lease-holder.ts";
 import type { FabricView } from "./fabric-view.ts";
 
@@ -8,11 +10,13 @@ export function nodeInventory(
   nodeLease: NonNullable<NodeLeaseHolder["current"]>,
   ipam: NodeIpam,
   view: FabricView,
+  { items, revision }: Pick<ViewHandle, "items" | "revision">,
 ): string {
   const hasLeft = ipam.fenceStatus().kind !== "open";
   const { networks, nodes, prefixes } = view;
   // A node outside of the fabric has no agent that could report an inventory.
   const others = [...nodes.values()].flatMap(({ name, fabric }) => (fabric ? [name] : []));
+  const records = [...items].filter(([key]) => key.startsWith(publicAddressPrefix));
   return encodeInventory({
     ...nodeLease,
     node,
@@ -23,5 +27,6 @@ export function nodeInventory(
       .map(({ network, ip, owner, allocatedAtMs }) => ({ network, ip, owner, allocatedAtMs })),
     networks: [...networks.values()],
     peers: nodesAfter(node, [...others, ...prefixes.keys()]),
+    ...(records.length > 0 && { publicAddresses: { revision, records } }),
   });
 }

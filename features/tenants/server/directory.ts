@@ -30,7 +30,7 @@ import {
 import { putRecord } from "../../../store/index.ts";
 import type { HoldingTitle } from "../ownership.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../shapes.ts";
-import { type HoldingKind, readHoldings, removeKeys } from "./holdings.ts";
+import { type HoldingKind, readHoldings, removalSteps, removeKeys } from "./holdings.ts";
 import { machinesOf, overviewOf } from "./overview.ts";
 import type { TenantSources } from "./sources.ts";
 
@@ -106,9 +106,9 @@ export class TenantDirectory {
     const { store, registry, clock } = this.#sources;
     const { name, quotas = {} } = spec;
     const acl = await this.check(spec);
-    const found = (await readHoldings(this.#sources, new Set([name]))).filter(
-      ({ holdings }) => holdings.length > 0,
-    );
+    // Without an adoption, the check has found that nothing has the name.
+    const kinds = spec.adopt ? await readHoldings(this.#sources, new Set([name])) : [];
+    const found = kinds.filter(({ holdings }) => holdings.length > 0);
     // Only an earlier tenant of this name can have left a network, a token or a role, as in a backup that was restored.
     const hadTenant =
       found.some(({ title }) => title === "token" || title === "role") ||
@@ -289,9 +289,9 @@ export class TenantDirectory {
     createdAtMs: number | undefined,
     kinds: readonly HoldingKind[],
   ): Promise<void> {
-    for (const holding of kinds.flatMap(({ holdings }) => holdings)) {
+    for (const step of removalSteps(this.#sources, kinds)) {
       await this.#assertSame(name, createdAtMs);
-      await holding.remove();
+      await step();
     }
   }
 

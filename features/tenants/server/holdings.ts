@@ -33,8 +33,13 @@ import type { TenantSources } from "./sources.ts";
 export interface Holding {
   readonly tenant: string;
   readonly name: string;
-  remove(): Promise<unknown>;
+  readonly remove: Removal<void>;
 }
+
+/** Removes an entry, or names its keys in the store, which are deleted together with others. */
+type Removal<Entry> =
+  | ((entry: Entry) => Promise<unknown> | undefined)
+  | { keys(entry: Entry): readonly string[] };
 
 export interface HoldingKind {
   readonly title: HoldingTitle;
@@ -42,121 +47,122 @@ export interface HoldingKind {
   readonly holdings: readonly Holding[];
 }
 
-/** Reads the holdings of these tenants, which need not exist yet. Cost: one pass over each table. */
+const deletesPerTxnMax = 64;
+
+/** Reads the holdings of these tenants, which need not exist yet. Cost: one pass over the table of each kind that is needed. */
 export async function readHoldings(
   sources: TenantSources,
   tenants: TenantNames,
+  isNeeded: (kind: Omit<HoldingKind, "holdings">) => boolean = () => true,
 ): Promise<readonly HoldingKind[]> {
-  const { registry, writer, fabric, links, store, acl, issuer } = sources;
-  const [networks, peers, sets, joinTokens, certified] = await Promise.all([
-    fabric.networks(),
-    sources.peers().then((directory) => directory.specs()),
-    sources.sets()?.list() ?? [],
-    issuer.tokens.list(),
-    issuer.nodesOfTenants(),
-  ]);
+  const { registry, writer, fabric, links, acl, issuer } = sources;
+  const networks = await fabric.networks();
   const owners = new Map(networks.map((network) => [network.name, tenantOfNetwork(network)]));
   const byPrefix = (name: string) => tenantOfName(name, tenants);
   const ofGrants = ({ templates }: Grants) =>
     templates.find(({ template }) => template === tenantTemplate)?.name;
-  const kind = <Entry>(
+  const kind = async <Entry>(
     title: HoldingTitle,
-    entries: readonly Entry[],
+    read: () => readonly Entry[] | Promise<readonly Entry[]>,
     describe: (entry: Entry) => readonly [tenant: string | undefined, name: string],
-    remove: (entry: Entry) => Promise<unknown> | undefined,
+    remove: Removal<Entry>,
     quota?: QuotaName,
-  ): HoldingKind => ({
-    title,
-    ...(quota && { quota }),
-    holdings: entries.flatMap((entry) => {
+  ): Promise<HoldingKind> => {
+    const about = { title, ...(quota && { quota }) };
+    const holdings = (isNeeded(about) ? await read() : []).flatMap((entry) => {
       const [tenant, name] = describe(entry);
       return tenant !== undefined && tenants.has(tenant)
-        ? { tenant, name, remove: async () => remove(entry) }
+        ? {
+            tenant,
+            name,
+            remove: typeof remove === "function" ? () => remove(entry) : { keys: () => remove.keys(entry) },
+          }
         : [];
-    }),
-  });
-  return [
+    });
+    return { ...about, holdings };
+  };
+  return Promise.all([
     kind(
       "binding rule",
-      bindingRulesOfTenants(registry.acl, tenants),
+      () => bindingRulesOfTenants(registry.acl, tenants),
       ([tenant, { id }]) => [tenant, id],
       ([, rule]) => acl?.writer.bindingRules.delete(rule),
     ),
     kind(
       "token",
-      registry.acl.tokens.list().filter(({ id }) => id !== anonymousTokenId),
+      () => registry.acl.tokens.list().filter(({ id }) => id !== anonymousTokenId),
       (token) => [tenantUses(token, registry.acl)[0]?.name, token.id],
       (token) => acl?.writer.deleteToken(token),
     ),
     kind(
       "join token",
-      joinTokens,
+      () => issuer.tokens.list(),
       ({ tenant, id }) => [tenant, id],
       ({ id }) => issuer.tokens.remove(id),
     ),
     // A machine that was forgotten, or has not connected yet, could otherwise join a later tenant of this name.
     kind(
       "node certificate",
-      certified,
+      () => issuer.nodesOfTenants(),
       ({ tenant, node }) => [tenant, node],
       ({ node }) => issuer.revoke(node),
     ),
     kind(
       "role",
-      registry.acl.roles.list(),
+      () => registry.acl.roles.list(),
       (role) => [ofGrants(role), role.name],
       (role) => acl?.writer.roles.delete(role),
     ),
     kind(
       "set",
-      sets,
+      () => sources.sets()?.list() ?? [],
       ({ name }) => [byPrefix(name), name],
       ({ name }) => sources.sets()?.release(name),
       "sets",
     ),
     kind(
       "peer",
-      peers,
+      () => sources.peers().then((directory) => directory.specs()),
       ({ network, name }) => [owners.get(network) ?? byPrefix(name), name],
       async ({ name }) => (await sources.peers()).undeclare(name),
       "peers",
     ),
     kind(
       "policy",
-      registry.networkPolicies().map(({ metadata: { namespace = "", name } }) => ({ namespace, name })),
+      () => registry.networkPolicies().map(({ metadata: { namespace = "", name } }) => ({ namespace, name })),
       ({ namespace, name }) => [owners.get(namespace), `${namespace}/${name}`],
       async ({ namespace, name }) => (await sources.policies()).removePolicy(namespace, name),
       "policies",
     ),
     kind(
       "network",
-      networks,
+      () => networks,
       ({ name }) => [owners.get(name), name],
       ({ name }) => fabric.deleteNetwork(name, { force: false }),
     ),
     kind(
       "export",
-      links.exports(),
+      () => links.exports(),
       ({ service }) => [byPrefix(service), service],
       ({ service }) => links.removeExports([service]),
     ),
     kind(
       "session",
-      registry.sessions(),
+      () => registry.sessions(),
       ({ tenant, id }) => [tenant, id],
       ({ id }) => writer.endSession(id),
       "sessions",
     ),
     kind(
       "query",
-      registry.queries(),
+      () => registry.queries(),
       ({ name }) => [byPrefix(name), name],
       ({ id }) => writer.deleteQuery(id),
       "queries",
     ),
     kind(
       "service instance",
-      [...registry.serviceNames().keys()].filter(byPrefix).flatMap((name) => registry.service(name)),
+      () => [...registry.serviceNames().keys()].filter(byPrefix).flatMap((name) => registry.service(name)),
       ({ service: { name, node } }) => [byPrefix(name), `${name} on ${node}`],
       ({ service: { node, id } }) => writer.deregisterService(node, id),
       "services",
@@ -164,32 +170,46 @@ export async function readHoldings(
     // The record of a released address names the tenant, so this must precede its end.
     kind(
       "public address",
-      sources.publicAddresses.owners(serviceOwner("")).flatMap((owner) => serviceOfOwner(owner) ?? []),
+      () => sources.publicAddresses.owners(serviceOwner("")).flatMap((owner) => serviceOfOwner(owner) ?? []),
       (service) => [byPrefix(service), service],
       (service) => sources.publicAddresses.release(serviceOwner(service)),
     ),
     kind(
       "event",
-      registry.events(),
+      () => registry.events(),
       ({ name }) => [byPrefix(name), name],
-      ({ id }) => store.txn({ success: [{ op: "delete", key: eventKey(id) }] }),
+      { keys: ({ id }) => [eventKey(id)] },
     ),
     kind(
       "history of a deleted key",
-      [...registry.history.keys()].filter((key) => !registry.kv(key)),
+      () => [...registry.history.keys()].filter((key) => tenantOfKey(key, tenants) && !registry.kv(key)),
       (key) => [tenantOfKey(key, tenants), key],
-      async (key) => {
-        for (const name of registry.history.names(key))
-          await store.txn({ success: [{ op: "delete", key: historyKey(key, name) }] });
-      },
+      { keys: (key) => registry.history.names(key).map((name) => historyKey(key, name)) },
     ),
     kind(
       "history rule",
-      registry.history.rules(),
+      () => registry.history.rules(),
       ({ prefix }) => [tenantOfKey(prefix, tenants), prefix],
       ({ prefix }) => writer.deleteHistoryRule(prefix),
     ),
-  ];
+  ]);
+}
+
+/** Returns the steps that remove the kinds in their order. */
+export function* removalSteps(
+  { store }: TenantSources,
+  kinds: readonly HoldingKind[],
+): Generator<() => unknown> {
+  for (const { holdings } of kinds) {
+    const keys: string[] = [];
+    for (const { remove } of holdings)
+      if (typeof remove === "function") yield remove;
+      else keys.push(...remove.keys());
+    for (let at = 0; at < keys.length; at += deletesPerTxnMax) {
+      const part = keys.slice(at, at + deletesPerTxnMax);
+      yield () => store.txn({ success: part.map((key) => ({ op: "delete", key })) });
+    }
+  }
 }
 
 /** Also deletes the records that outlast keys and services: history, failover policies and held names. */

@@ -26,7 +26,7 @@ import {
 import { portsShare, type Tenant } from "../shapes.ts";
 import { entryProblems, fullPools, readEntries } from "./entry-problems.ts";
 import { shownTo } from "./findings.ts";
-import { readHoldings } from "./holdings.ts";
+import { type HoldingKind, readHoldings } from "./holdings.ts";
 import { nodeProblems, readNodes } from "./node-problems.ts";
 import type { TenantSources } from "./sources.ts";
 import { countedTokens } from "./tokens.ts";
@@ -42,7 +42,7 @@ export async function overviewOf(
 ): Promise<Tenant[]> {
   const { registry, clock } = sources;
   const names = new Set(records.map(({ name }) => name));
-  const kinds = (await readHoldings(sources, names)).map(({ holdings, ...kind }) => ({
+  const kinds = (await readHoldings(sources, names, isCounted)).map(({ holdings, ...kind }) => ({
     ...kind,
     byTenant: Map.groupBy(holdings, ({ tenant }) => tenant),
   }));
@@ -106,6 +106,10 @@ export async function overviewOf(
     });
   }
   return overview;
+}
+
+function isCounted({ title, quota }: Omit<HoldingKind, "holdings">): boolean {
+  return quota !== undefined || title === "token" || title === "network";
 }
 
 export function machinesOf({ registry }: TenantSources, tenant: string): Tenant["machines"] {

@@ -123,6 +123,24 @@ test("a new tenant gets no history of a key that the operator has deleted", asyn
   expect(await ask(token, "GET", "/v1/heddle/history/billing/password")).toEqual([]);
 });
 
+test("only an addition and a removal read the history of keys, and a removal deletes it in batches", async () => {
+  const { ask, add, root, registry, store } = await fabricWithData();
+  await ask(root, "PUT", "/v1/heddle/history-rules/", {});
+  for (let key = 0; key < 50; key++) await ask(root, "PUT", `/v1/kv/physics/${key}`, "1");
+  await ask(root, "DELETE", "/v1/kv/physics/?recurse");
+  const scans = vi.spyOn(registry.history, "keys");
+  await ask(root, "GET", tenants);
+  expect(scans).toHaveBeenCalledTimes(0);
+  await add("billing");
+  expect(scans).toHaveBeenCalledTimes(1);
+  const txn = vi.spyOn(store, "txn");
+  await ask(root, "DELETE", `${tenants}/physics`);
+  expect(
+    txn.mock.calls.filter(([{ success }]) => success?.some(({ op }) => op === "delete")).length,
+  ).toBeLessThan(25);
+  expect((await store.range("kv-history/physics/")).items).toEqual([]);
+});
+
 test("a policy of the operator that admits a tenant's name is listed for its successor", async () => {
   const { ask, call, root } = await fabricWithData();
   const from = [{ namespaceSelector: { matchLabels: { [tenantLabel]: "physics" } } }];

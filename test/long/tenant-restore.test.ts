@@ -125,6 +125,13 @@ test("the fix of the status gives each tenant its containers and services back",
   expect(tenantsRow()).toMatchObject({ state: "ok" });
 });
 
+test("the command restores the predecessor's key only with --adopt", () => {
+  const restore = (...options: string[]) =>
+    heddle("snapshot", "restore", join(lab.directory, "all.snap"), "--prefix", "lab/", ...options);
+  expect(restore()).toContain("left out 1 entry: tenant lab is not the one of the backup");
+  expect(restore("--adopt")).toMatch(/created +key lab\/password/);
+});
+
 test("every record in the store has a row in the table of ownership", async () => {
   await up.stop();
   const store = await openStore(`sqlite:${storeFile()}`, { clock: systemClock });

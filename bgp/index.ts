@@ -5,6 +5,7 @@
 
 export { BirdProcess, birdPid } from "./bird-process.ts";
 export type { SpeakerDesired } from "./configuration.ts";
+export { DeferredSpeaker } from "./deferred-speaker.ts";
 export type { IgnoredRoute } from "./ignored-routes.ts";
 export { deleteLearned, isLearned, learnedRoutes } from "./learned-routes.ts";
 export { bgpLimits } from "./limits.ts";
@@ -24,4 +25,4 @@ export { blocksRollback } from "./release-change.ts";
 export { birdProtocol, servedMetric } from "./route-marks.ts";
 export { familyProblem, sessionProblem } from "./session-faults.ts";
 export { type BgpSession, bgpPort, carries } from "./sessions.ts";
-export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";
+export type { SpeakerEvent, SpeakerStatus } from "./speaker.ts";

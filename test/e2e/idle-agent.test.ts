@@ -18,6 +18,7 @@ const lazy = [
   "api/create-api.ts",
   "api/http/pem-files.ts",
   "bgp/configuration.ts",
+  "bgp/speaker.ts",
   "control/federation/exporter/exported-catalog.ts",
   "control/federation/importer/",
   "daemon/server/reports/member-watch.ts",

@@ -21,8 +21,8 @@ import {
 } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import {
-  BgpSpeaker,
   carries,
+  DeferredSpeaker,
   isBgpPeerOf,
   type PeeringNode,
   peeringsOf,
@@ -41,7 +41,6 @@ import {
   routeProtocol,
 } from "../../../overlay/index.ts";
 import { readPublicRecords } from "../../../registry/index.ts";
-import { bgpComponent } from "./bgp-component.ts";
 import { readHostRoutes } from "./host-routes.ts";
 import { StalledSessions } from "./stalled-sessions.ts";
 
@@ -73,7 +72,7 @@ const nothing: readonly AnnouncedPrefix[] = [];
 
 export class NodeBgp {
   readonly #kernel: Kernel;
-  readonly #speaker: BgpSpeaker;
+  readonly #speaker: DeferredSpeaker;
   readonly #servers: ServerAddresses;
   readonly #stalled: StalledSessions;
   #last: BgpSituation | undefined;
@@ -90,7 +89,7 @@ export class NodeBgp {
     this.#servers = new ServerAddresses(servers, clock);
     this.#stalled = new StalledSessions(clock);
     this.#kernel = kernel;
-    this.#speaker = new BgpSpeaker({
+    this.#speaker = new DeferredSpeaker({
       directory: runDir,
       clock,
       kernel,
@@ -141,6 +140,7 @@ export class NodeBgp {
       ofRouters.some((each) => carries(each, family)),
     );
     if (!status) return [];
+    const { bgpComponent } = await import("./bgp-component.ts");
     const announced = new Set(this.#announced.map(({ cidr }) => cidr));
     const prefixes = this.#claimed.map(({ cidr }) => cidr).filter((cidr) => !announced.has(cidr));
     const reason = this.#last?.isMember ? "the node is in maintenance" : "the node's lease has ended";

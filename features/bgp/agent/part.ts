@@ -1,7 +1,6 @@
 /** The part that runs BIRD and adds the announced prefixes to the desired state. */
 import { agentPart, connectionPart } from "../../../daemon/agent/index.ts";
 import { NodeBgp } from "./node-bgp.ts";
-import { purgeBgp } from "./purge-bgp.ts";
 
 export const bgpPart = agentPart({
   name: "bgp",
@@ -27,5 +26,7 @@ export const bgpPart = agentPart({
       status: () => bgp.components(),
     };
   },
-  purge: ({ runDir }) => ({ undo: (isDryRun) => purgeBgp(runDir, isDryRun) }),
+  purge: ({ runDir }) => ({
+    undo: async (isDryRun) => (await import("./purge-bgp.ts")).purgeBgp(runDir, isDryRun),
+  }),
 });

@@ -42,6 +42,7 @@ export {
   keptRightsRefusal,
   loginShareFix,
   rulesBesideComputedRole,
+  rulesThatCompute,
   tenantTokensMax,
 } from "./acl/tenant-logins.ts";
 export { tenantTemplate } from "./acl/tenant-rules.ts";
@@ -218,6 +219,7 @@ export { withVirtualTag } from "./service-addresses/virtual-tag.ts";
 export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";
 export {
+  misplacement,
   type RestoreAction,
   RestorePlanner,
   type RestoreStep,

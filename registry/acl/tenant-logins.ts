@@ -1,6 +1,9 @@
 /**
  * Keeps tokens and logins from outlasting what confines them. A policy such as `key_prefix "" { policy = "read" }` shares only the
  * operator's keys with a tenant's token, but gives all keys to a token that has lost its `builtin/tenant`. Pure.
+ *
+ * Always holds: of the rules with one method and selector, the last one that confines goes only if no other one grants anything
+ * without a tenant. Whether two different selectors overlap cannot be known here.
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { type TenantNames, tenantOfName, tenantShare } from "../../base/tenancy/index.ts";
@@ -43,11 +46,14 @@ export function assertStaysConfined(
   acl: AclReads,
 ): void {
   const tenant = tenantUses(current, acl)[0]?.name;
-  if (tenant === undefined || (next && tenantUses(next, acl).length > 0)) return;
+  const keepsTenant = next !== undefined && tenantUses(next, acl).length > 0;
+  // Tokens find a role by its ID, and binding rules by its name.
+  if (tenant === undefined || (keepsTenant && acl.roles.find(next.name) === current)) return;
   const action = `${next ? "update" : "delete"} role ${JSON.stringify(current.name)}`;
   const freed = acl.tokens.list().filter((token) => {
     const left = { ...token, roles: token.roles.filter((id) => id !== current.id) };
-    if (left.roles.length === token.roles.length || tenantUses(left, acl).length > 0) return false;
+    if (keepsTenant || left.roles.length === token.roles.length || tenantUses(left, acl).length > 0)
+      return false;
     return left.roles.length > 0 || grantsAny(left) || (next !== undefined && grantsAny(next));
   });
   if (freed.length > 0)
@@ -69,15 +75,19 @@ export function assertStaysConfined(
 }
 
 /**
- * Returns the rules whose policy or role a login would keep without this role of a tenant. A rule that computes the name of a role,
+ * Returns the rules whose rights a login would keep without this role of a tenant. A rule that computes the name of a role,
  * such as `ci-${value.project}`, serves several tenants, so neither it nor the rules with its selector can go with one of them.
  */
 export function rulesBesideComputedRole(role: RoleEntry, acl: AclReads): BindingRule[] {
   const rules = acl.bindingRules.list();
-  const computing = rules.filter((rule) => canCompute(rule, role));
-  return rules.filter(
-    (rule) => isUnconfined(rule, acl) && computing.some((each) => loginsOf(each) === loginsOf(rule)),
-  );
+  return rules
+    .filter((rule) => canCompute(rule, role))
+    .flatMap((computing) =>
+      leftUnconfined(
+        rules.filter((rule) => loginsOf(rule) === loginsOf(computing)),
+        acl,
+      ),
+    );
 }
 
 /** `next` is undefined for a deletion. @throws REGISTRY_INVALID if a login would keep the rights of another rule, and lose its tenant */
@@ -94,8 +104,8 @@ export function assertLoginsStayConfined(
   if (tenant === undefined || !acl.authMethods.get(current.authMethod)) return;
   const isSame = (rule: RuleRecord) => loginsOf(rule) === loginsOf(current);
   const others = acl.bindingRules.list().filter((rule) => rule.id !== current.id && isSame(rule));
-  if ((next && isSame(next) && tenantOf(next)) || others.some(tenantOf)) return;
-  const kept = others.find((rule) => isUnconfined(rule, acl));
+  if (next && isSame(next) && (next.bindName === current.bindName || tenantOfRule(next, acl))) return;
+  const [kept] = leftUnconfined(others, acl);
   if (kept) throw invalid(`${next ? "update" : "delete"} a binding rule: ${keptRightsRefusal(tenant, kept)}`);
 }
 
@@ -110,10 +120,24 @@ function canCompute({ bindType, bindName }: RuleRecord, role: RoleEntry): boolea
   return bindType === "role" && fixed.length > 1 && new RegExp(`^${fixed.join(".+")}$`, "i").test(role.name);
 }
 
-/** Whether the rule binds a policy, directly or through a role without a tenant. */
-function isUnconfined({ bindType, bindName }: BindingRule, acl: AclReads): boolean {
-  const role = bindType === "role" ? acl.roles.find(bindName) : undefined;
-  return bindType === "policy" || (role !== undefined && tenantUses(role, acl).length === 0);
+/** Takes rules for the same logins. Returns those that can grant something without a tenant, unless one always confines the login. */
+function leftUnconfined(rules: readonly BindingRule[], acl: AclReads): BindingRule[] {
+  if (rules.some((rule) => tenantOfRule(rule, acl))) return [];
+  const bindsOnlyTenants = (rule: BindingRule) =>
+    rule.bindType === "role" &&
+    acl.roles
+      .list()
+      .filter((role) => acl.roles.find(rule.bindName) === role || canCompute(rule, role))
+      .every((role) => tenantUses(role, acl).length > 0);
+  return rules.filter((rule) => !bindsOnlyTenants(rule));
+}
+
+/** Returns the rules that compute their tenant from the identity, and whose selector has this name. They stay when a tenant goes. */
+export function rulesThatCompute(tenant: string, acl: AclReads): BindingRule[] {
+  return acl.bindingRules
+    .list()
+    .filter(({ bindName, bindVariable }) => bindName === tenantTemplate && bindVariable.includes("${"))
+    .filter(({ selector }) => selector.toLowerCase().split(/\W/).includes(tenant));
 }
 
 export function keptRightsRefusal(tenant: string, { id, bindType, bindName }: BindingRule): string {

@@ -135,7 +135,7 @@ export class RestorePlanner {
 }
 
 /** Returns why the catalog would refuse the service, such as an address that is in another tenant's pool by now. */
-function misplacement(registry: RegistryReads, record: ServiceRecord): string | undefined {
+export function misplacement(registry: RegistryReads, record: ServiceRecord): string | undefined {
   try {
     assertNotMisplaced(registry, [{ kind: "service", verb: "set", index: 0, record }]);
     return undefined;

@@ -2,7 +2,7 @@
  * Keeps a restore into a running fabric from giving an entry to another owner than it had in the backup. The operator counts as
  * one more owner, and a successor as another one than its predecessor. Pure.
  *
- * Always holds: if the backup has such an entry, the restore neither writes nor deletes it, nor any other entry of that tenant's name.
+ * Always holds: if the backup has such an entry, the restore neither writes nor deletes it, nor any other lasting entry of that tenant's name.
  */
 import {
   identityOf,

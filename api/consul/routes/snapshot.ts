@@ -2,10 +2,14 @@
  * `/v1/snapshot`: everything that people wrote, as one archive of a single revision.
  */
 import { FabricError } from "../../../base/errors/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
 import {
   entriesIn,
   leftOutText,
+  misplacement,
+  type RegistryReads,
   SavedOwners,
+  type SnapshotRecord,
   savedTenants,
   snapshotRecords,
 } from "../../../registry/index.ts";
@@ -59,6 +63,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const tenants = query.flag("adopt", "Invalid value for ?adopt") ? undefined : head.tenants;
     const hasTenants = tenants && tenants.length + everything.tenancy.tenants.size > 0;
     const owners = hasTenants ? new SavedOwners(tenants, everything.tenancy, entriesIn(records)) : undefined;
+    if (!everything.tenancy.isEmpty) assertPlaced(everything, records, owners);
     if (!owners?.leftOut.length) {
       await context.writes(call).restoreSnapshot(records);
       return empty();
@@ -72,6 +77,24 @@ export function snapshotRoute(context: SnapshotContext): Route {
   };
 
   return { path: "/v1/snapshot", methods: { GET: save, PUT: restore } };
+}
+
+/** @throws REGISTRY_SNAPSHOT_BLOCKED if the catalog would refuse a service that the restore writes */
+function assertPlaced(
+  registry: RegistryReads,
+  records: readonly SnapshotRecord[],
+  owners: SavedOwners | undefined,
+): void {
+  const misplaced = entriesIn(records).flatMap((entry) =>
+    entry.kind === "service" && !owners?.refusal(entry) && misplacement(registry, entry.data)
+      ? entry.name
+      : [],
+  );
+  if (misplaced.length === 0) return;
+  throw new FabricError(
+    "REGISTRY_SNAPSHOT_BLOCKED",
+    `restore snapshot: the addresses of ${count(misplaced.length, "service")} (${someOf(misplaced)}) belong to another owner by now; add --user-data --prune, which skips them. Nothing was changed`,
+  );
 }
 
 function backupRefused(): FabricError {

@@ -96,7 +96,7 @@ export const registryCodes = [
   "REGISTRY_SESSION_NOT_FOUND",
   /**
    * A key or policy that was named for a restore is locked by a session or declared by a set, or the network of the
-   * policy does not exist. Nothing was changed.
+   * policy does not exist. Or a snapshot would put a service at an address of another tenant. Nothing was changed.
    * Fix: Remove the cause that the message names, then repeat the restore.
    */
   "REGISTRY_SNAPSHOT_BLOCKED",

@@ -23,6 +23,7 @@ import {
   noGrants,
   type Rights,
   rulesBesideComputedRole,
+  rulesThatCompute,
   tenantTemplate,
   tenantUses,
   tokensWithRightsOn,
@@ -153,7 +154,8 @@ export class TenantDirectory {
     const policies = (adopt ? [] : registry.networkPolicies())
       .filter((policy) => !policy.origin && namesTenant(policy, name))
       .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
-    if (taken.length + readers.length + policies.length === 0) return acl;
+    const rules = adopt ? [] : rulesThatCompute(name, registry.acl).map(({ id }) => id);
+    if (taken.length + readers.length + policies.length + rules.length === 0) return acl;
     const listed = taken
       .map(({ kind, count: n, names }) => `${count(n, kind)} (${someOf(names, 2, n)})`)
       .join(", ");
@@ -161,6 +163,9 @@ export class TenantDirectory {
       ...(taken.length > 0 ? [`it would own what exists already: ${listed}`] : []),
       ...(readers.length > 0
         ? [`${count(readers.length, "ACL token")} (${someOf(readers, 2)}) would keep rights on its names`]
+        : []),
+      ...(rules.length > 0
+        ? [`${count(rules.length, "binding rule")} (${someOf(rules, 2)}) would admit logins`]
         : []),
       ...(policies.length > 0
         ? [

@@ -104,6 +104,15 @@ test("a snapshot without tenants is restored by name, apart from a service in an
   expect(ofPhysics()).toEqual(["physics/pw", "physics-near", "physics/"]);
 });
 
+test("a replacement of all user data is refused if it would put a service into another tenant's pool", async () => {
+  const { add, send, ofPhysics } = await backedUp("consul");
+  await add("chem", samePool);
+  expect(String((await send("/v1/snapshot?adopt")).body)).toMatch(
+    /1 service .*--user-data --prune.*Nothing was changed/,
+  );
+  expect(ofPhysics()).toEqual([]);
+});
+
 test("a key of a removed tenant that is chosen by name is refused with the fix", async () => {
   const { send } = await backedUp("consul");
   expect(String((await send("/v1/heddle/restore?key=physics/pw")).body)).toMatch(

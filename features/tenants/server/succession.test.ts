@@ -160,15 +160,15 @@ async function fabricWithLogins() {
   const role = await ask(root, "PUT", "/v1/acl/role", { Name: "ci", TemplatedPolicies });
   const method = { id: "ci", name: "ci", type: "jwt", description: "", config: {} };
   await acl?.writer.authMethods.create({ ...method, displayName: "", tokenLocality: "", tokenTtlMs: 0 });
-  const bind = (id: string, selector: string, bindType: "role" | "policy" | "service", bindName: string) =>
+  const bind = (id: string, selector: string, bindType: string, bindName: string, bindVariable = "") =>
     acl?.writer.bindingRules.create({
       id,
       description: "",
       authMethod: "ci",
       selector,
-      bindType,
+      bindType: bindType as "role",
       bindName,
-      bindVariable: "",
+      bindVariable,
     });
   const rules = () => registry.acl.bindingRules.list().map(({ id }) => id);
   return { ...fabric, role, bind, rules };
@@ -208,6 +208,33 @@ test("a binding rule keeps its tenant while its logins would keep the policy of 
   await ask(root, "DELETE", pathOf(2));
   await ask(root, "DELETE", pathOf(1));
   expect(rules()).toEqual([]);
+});
+
+test.each([
+  ["a template", "templated-policy", "builtin/dns"],
+  ["a service", "service", "web"],
+  ["a computed role of the operator", "role", `share-$\{value.team}`],
+])("no step takes a login's tenant beside a rule for %s", async (_, type, name) => {
+  const { ask, call, root, role, bind } = await fabricWithLogins();
+  const id = "00000000-0000-4000-8000-000000000001";
+  await ask(root, "PUT", "/v1/acl/role", { Name: "share-a", Policies: [{ Name: "read-all" }] });
+  await bind(id, "value.team == a", "role", `c$\{value.job}`);
+  await bind("beside", "value.team == a", type, name);
+  for (const refused of [
+    await call(root, "PUT", `/v1/acl/role/${role.ID}`, { ...role, Name: "renamed" }),
+    await call(root, "DELETE", `/v1/acl/binding-rule/${id}`),
+    await call(root, "DELETE", `${tenants}/physics`),
+  ])
+    expect(refused.text).toContain("first delete /v1/acl/binding-rule/beside");
+});
+
+test("a rule that computes its tenant, and selects the predecessor's name, needs an adoption", async () => {
+  const { ask, call, root, bind } = await fabricWithLogins();
+  await bind("team", "value.team == physics", "templated-policy", "builtin/tenant", `$\{value.team}`);
+  await ask(root, "DELETE", `${tenants}/physics`);
+  expect((await call(root, "POST", tenants, { name: "physics" })).text).toContain(
+    "1 binding rule (team) would admit logins",
+  );
 });
 
 test("a removal that continues after a stall leaves the successor alone", async () => {

@@ -49,6 +49,7 @@ export { containerNetworks } from "./endpoint/container-networks.ts";
 export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.ts";
 export { hasOwnName, nameRecords } from "./endpoint/endpoint-names.ts";
 export { hasLeases } from "./endpoint/leases.ts";
+export { isLeftOver } from "./endpoint/network-mark.ts";
 export type { EndpointLimits } from "./endpoint/options.ts";
 export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkView } from "./endpoint/ports.ts";
 export { collides, type PortClaimant, type ReservedPorts } from "./endpoint/published-ports.ts";

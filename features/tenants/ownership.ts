@@ -95,10 +95,9 @@ export const ownedKinds = [
   },
   {
     what: "a network of Docker or podman, with its stopped containers",
-    owner: "the owner of the network in which its containers have run",
+    owner: "the owner of the network that it was made for",
     seenBy: "the operator",
     atEnd: "It stays while it has containers. They cannot start in another owner's network of the same name.",
-    keys: ["runtime-networks/"],
   },
   {
     what: "a published port of a node",

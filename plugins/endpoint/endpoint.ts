@@ -20,10 +20,8 @@ export interface EndpointRef {
 /** The requester of an endpoint: garbage collection of one never removes endpoints of another. */
 export interface EndpointOrigin {
   readonly plugin: "cni" | "docker" | "podman" | "peer";
-  /** CNI: the network name in the configuration; podman: the name of its network; a WireGuard peer: its own. Docker: the ID of its network. */
+  /** CNI: the network name in the configuration; podman: the name of its network; a WireGuard peer: its own. */
   readonly name: string;
-  /** podman: the ID of its network, since 0.10.0. */
-  readonly id?: string;
 }
 
 /** A host port to publish for the container. */

@@ -1,5 +1,6 @@
 /** The parts of `ipam` and `overlay` that endpoints use. */
 import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
+import type { OwnedNetwork } from "../../base/tenancy/index.ts";
 import type { Isolation } from "../../ipam/index.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
@@ -30,7 +31,7 @@ export interface AddressSource {
 }
 
 /** The agent's view of a network; `NetworkRecord` is one. */
-export interface NetworkView {
+export interface NetworkView extends OwnedNetwork {
   readonly pools: readonly { readonly cidr: Cidr; readonly gateway?: Ip }[];
   readonly mtu?: number;
   readonly policy?: Isolation;

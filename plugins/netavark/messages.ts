@@ -22,7 +22,6 @@ const flag = z.enum(["true", "false"]);
 
 /** A podman network. `options` are those of `podman network create -o`. */
 export const podmanNetwork = z.looseObject({
-  id: z.string().max(128).optional(),
   name: z.string().min(1),
   internal: z.boolean().default(false),
   subnets: z.array(z.unknown()).nullish(),
@@ -31,6 +30,8 @@ export const podmanNetwork = z.looseObject({
   options: z
     .looseObject({
       network: z.string().min(1).optional(),
+      /** The driver adds it (endpoint/network-mark.ts). */
+      network_mark: z.string().optional(),
       mtu: z.coerce.number().int().min(68).max(65_535).optional(),
       isDefaultGateway: flag.optional(),
       /** Same meaning as in podman's own drivers. */

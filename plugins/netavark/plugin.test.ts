@@ -60,6 +60,15 @@ test("setup gives the container an interface, and teardown removes it, also when
   expect(await traces(rig)).toEqual([]);
 });
 
+test("setup refuses a network of podman that was made for a tenant's earlier network of the name", async () => {
+  const { answer } = await call(["create"], network);
+  expect((await setup({ network: answer })).status).toBe(0);
+  await call(["teardown", rigNetns], container);
+  const refused = await setup({ network: { ...network, options: { network_mark: "web/1" } } });
+  expect(refused.answer).toEqual({ error: expect.stringContaining("podman network rm web") });
+  expect(await traces(rig)).toEqual([]);
+});
+
 describe("the settings of a container", () => {
   const settings = () => rig.endpoints.list()[0]?.request.podman;
   const requesting = (more: object) => ({ network_options: { interface_name: "eth0", ...more } });

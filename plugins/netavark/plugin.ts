@@ -16,6 +16,7 @@ import type { CniAnswer } from "../cni/answer.ts";
 import { searchDomains } from "../cni/podman-dns.ts";
 import { bridgeOptionsIn, defaultHostIp, unfollowedOptions } from "../docker/driver/bridge-options.ts";
 import type { AttachRequest, EndpointForm, PodmanSettings, PortRequest } from "../endpoint/endpoint.ts";
+import { isLeftOver, leftOverRefusal, markOf } from "../endpoint/network-mark.ts";
 import type { NetworkDirectory } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
 import { installedPodman, type Podman, readSettings } from "./container-settings.ts";
@@ -89,7 +90,8 @@ export class NetavarkPlugin {
     if ((network.network_dns_servers ?? []).length > 0)
       throw invalid("Heddle's DNS resolves names; omit --dns, and set the agent's --upstream or --forward");
     const name = fabricNetwork(network);
-    if (!this.#options.networks.network(name)) {
+    const view = this.#options.networks.network(name);
+    if (!view) {
       throw new FabricError(
         "IPAM_NETWORK_NOT_FOUND",
         `create podman network "${network.name}": Heddle has no network "${name}"; create it with \`heddle network create\`, or set another with -o network=NAME`,
@@ -98,7 +100,7 @@ export class NetavarkPlugin {
     this.#assertRestricted(network);
     return {
       ...network,
-      options: { ...network.options, network: name },
+      options: { ...network.options, network: name, network_mark: markOf(view) },
       subnets: [],
       dns_enabled: false,
       ipam_options: { driver: "none" },
@@ -130,7 +132,9 @@ export class NetavarkPlugin {
 
   async #setup(netns: string, container: PodmanContainer): Promise<StatusBlock> {
     const { container_id: containerId, network, network_options: requested } = container;
-    const { mtu } = network.options ?? {};
+    const { mtu, network_mark: mark } = network.options ?? {};
+    if (isLeftOver(mark, this.#options.networks.network(fabricNetwork(network))))
+      throw leftOverRefusal("podman", network.name, fabricNetwork(network));
     this.#assertRestricted(network);
     const ports = network.internal ? [] : portRequests(container);
     const defaultRoute = defaultRouteOf(network);
@@ -146,7 +150,7 @@ export class NetavarkPlugin {
       containerId,
       ifname: requested.interface_name,
       network: fabricNetwork(network),
-      origin: { plugin: "podman", name: network.name, ...(network.id && { id: network.id }) },
+      origin: { plugin: "podman", name: network.name },
       addresses: requested.static_ips ?? [],
       labels: labelsOf(container),
       podman: await this.#settingsOf(container),

@@ -8,6 +8,8 @@ import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
+import { OrphanedContainers } from "./orphaned-containers.ts";
+import type { PortHolds } from "./port-holds.ts";
 import type { NodeContainers } from "./service-containers.ts";
 
 export const tenantServicesPart = agentPart({
@@ -35,46 +37,27 @@ export const tenantServicesPart = agentPart({
       loaded ??= new NodeContainers({ state, dataplane, underlay, hooks: parts.hooks, clock, log });
       return loaded;
     };
-    const openOwners = async () => {
-      const [{ PortHolds }, { RuntimeNetworks }, all] = await Promise.all([
-        import("./port-holds.ts"),
-        import("./runtime-networks.ts"),
-        containers(),
-      ]);
-      const network = (name: string) => dataplane.view.networks.get(name);
-      return {
-        ports: await PortHolds.open({ journal, clock, tenancy, published: () => all.published() }),
-        networks: await RuntimeNetworks.open({ journal, tenancy, network }),
-      };
+    let opened: Promise<PortHolds> | undefined;
+    const openHolds = async () => {
+      const [{ PortHolds }, all] = await Promise.all([import("./port-holds.ts"), containers()]);
+      return PortHolds.open({ journal, clock, tenancy, published: () => all.published() });
     };
-    let opened: ReturnType<typeof openOwners> | undefined;
-    const owners = () =>
-      (opened ??= openOwners().catch((error: unknown) => {
+    const holds = () =>
+      (opened ??= openHolds().catch((error: unknown) => {
         // The next caller reads the journal again.
         opened = undefined;
         throw error;
       }));
-    const requests = () => dataplane.endpoints.list().map(({ request }) => request);
     const followContainers = async () => {
       await (await containers()).follow();
-      await owners()
-        .then(({ ports, networks }) => Promise.all([ports.follow(), networks.follow(requests())]))
-        .catch((error: unknown) => log.warn({ error }, "save the owners of ports and networks"));
+      await holds()
+        .then((each) => each.follow())
+        .catch((error: unknown) => log.warn({ error }, "save the owners of published ports"));
     };
-    /** The tenancy up to which all containers are in their tenants' networks. */
-    let settled = tenancy();
-    /** The packet filter knows a tenant by the pools of its networks, so a container must not outlast a network that was removed by force. */
+    const orphans = new OrphanedContainers(dataplane, tenancy());
     const cutOffOrphans = async () => {
-      const before = settled;
-      const now = tenancy();
-      if (now === before || !fabric.confirmed) return;
-      const { leases = [] } = before.isEmpty ? {} : dataplane.ipam.remains();
-      const orphans = leases.flatMap(({ network, ip }) =>
-        before.ofNetwork(network) === undefined ? [] : ip,
-      );
-      const [error] = orphans.length > 0 ? await dataplane.endpoints.detachVoid(orphans) : [];
+      const [error] = fabric.confirmed ? await orphans.follow(tenancy()) : [];
       if (error) log.warn({ error }, "disconnect the containers of a tenant's removed network");
-      else if (settled === before) settled = now;
     };
     const inBackground = (action: string, work: Promise<void>) => {
       detach(action, work);
@@ -111,11 +94,7 @@ export const tenantServicesPart = agentPart({
       async reservedPorts(claimant) {
         if (tenancy().isEmpty) return undefined;
         const ofServices = (await containers()).reservedPorts(claimant);
-        return (await owners()).ports.reservedPorts(claimant.network, ofServices);
-      },
-      async admit(spec) {
-        const request = tenancy().isEmpty ? undefined : dataplane.endpoints.get(spec)?.request;
-        if (request) (await owners()).networks.assertSameOwner(request);
+        return (await holds()).reservedPorts(claimant.network, ofServices);
       },
       applied() {
         inBackground("follow the networks of tenants", cutOffOrphans());

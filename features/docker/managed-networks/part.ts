@@ -8,6 +8,7 @@ import {
   journalPart,
   nodePart,
 } from "../../../daemon/agent/index.ts";
+import { isLeftOver } from "../../../plugins/index.ts";
 import { enginePart } from "../engine-part.ts";
 import { dockerDriverPart, registrarPart } from "../part.ts";
 import type { ManagedNetworks } from "./managed-networks.ts";
@@ -51,7 +52,12 @@ export const managedNetworksPart = agentPart({
           self() !== undefined &&
           dataplane.ipam.fenceStatus().kind === "open",
         isConnected: registrar.isConnected,
-        fabricNetworkOf: (id) => driver.records.networks.get(id)?.network,
+        fabricNetworkOf(id) {
+          const record = driver.records.networks.get(id);
+          return isLeftOver(record?.mark, dataplane.view.networks.get(record?.network ?? ""))
+            ? ""
+            : record?.network;
+        },
       });
       managed.noteView();
     };

@@ -34,7 +34,7 @@ export interface Observed {
   readonly networks: readonly EngineNetwork[];
   readonly containers: readonly ListedContainer[];
   readonly dockerVersion: string;
-  /** Returns the fabric network behind a Docker network, if the driver's journal has it. */
+  /** Returns the fabric network behind a Docker network, if the driver's journal has it; "" for one of an earlier owner. */
   readonly fabricNetworkOf: (id: string) => string | undefined;
   /** The names that this agent has managed. Another agent of the host may use the same engine. */
   readonly ownNames: readonly string[];

@@ -146,6 +146,7 @@ export class Collector {
       }
       return done;
     };
+    await networks.addMarks().catch((error: unknown) => errors.push(error));
     const endpoints = await attempt(dead, (id) => networks.forget(id));
     const inUse = new Set(journal.endpoints.list().flatMap((endpoint) => endpoint.addresses));
     const aside = new Set(journal.networks.list().flatMap(({ reserved }) => reserved));

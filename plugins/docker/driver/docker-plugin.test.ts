@@ -1,6 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { onDefect } from "../../../base/defects/index.ts";
+import { firstGeneration } from "../../../base/tenancy/index.ts";
+import { putRecord } from "../../../store/index.ts";
 import { type DockerRig, dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
 import { dockerPluginLimits } from "./docker-plugin.ts";
 
@@ -112,6 +114,33 @@ test("containers of a layer-2 network have its prefix on their address, and no r
   });
   expect(joined["StaticRoutes"]).toEqual([{ Destination: "169.254.1.1/32", RouteType: 1, NextHop: "" }]);
 });
+
+test.each(["this release", "an earlier release"])(
+  "a Docker network of %s does not lead into the network that a tenant has under the same name later",
+  async (release) => {
+    const node = await dockerNode(demo);
+    let rig = await dockerRig(node);
+    const pool = await createNetwork(rig, "n1", { Pool: demo.pools[0]?.cidr }, { "heddle.network": "demo" });
+    if (release === "an earlier release") {
+      await rig.stop();
+      for (const { key, value } of (await node.journal.range("docker/")).items) {
+        const { mark: _, ...record } = JSON.parse(Buffer.from(value).toString());
+        await node.journal.txn({ success: [putRecord(key, record)] });
+      }
+      rig = await dockerRig(node);
+      await rig.driver.collector.collectNow();
+    }
+    const address = await requestAddress(rig, pool);
+    const before = node.networks.get("demo") ?? expect.unreachable();
+    node.networks.set("demo", {
+      ...before,
+      labels: { "heddle.io/tenant": "demo" },
+      generation: firstGeneration,
+    });
+    const refused = await rig.call("NetworkDriver.CreateEndpoint", endpointMessage("n1", "e1", address));
+    expect(refused["Err"]).toContain("docker network rm n1");
+  },
+);
 
 describe("the protocol", () => {
   test("activation returns both drivers, and every method returns an object", async () => {

@@ -1,10 +1,11 @@
 /** The parts of the fabric that the driver uses: networks, the addresses of this node, interfaces. */
 import type { Cidr, Family, Ip } from "../../../base/addr/index.ts";
+import type { OwnedNetwork } from "../../../base/tenancy/index.ts";
 import type { Isolation } from "../../../ipam/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import type { Lease } from "../../endpoint/ports.ts";
 
-export interface PlannedNetwork {
+export interface PlannedNetwork extends OwnedNetwork {
   readonly name: string;
   readonly pools: readonly {
     readonly cidr: Cidr;
@@ -16,7 +17,6 @@ export interface PlannedNetwork {
   readonly mtu?: number;
   readonly masquerade: boolean;
   readonly policy: Isolation;
-  readonly labels?: Readonly<Record<string, string>>;
   readonly deleting?: true;
 }
 

@@ -25,6 +25,7 @@ import {
   type PublishedPort,
 } from "../../../overlay/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
+import { isLeftOver, leftOverRefusal, markOf } from "../../endpoint/network-mark.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
 import { ifnameOption } from "../registrar/facts.ts";
 import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
@@ -80,6 +81,16 @@ export class NetworkDriver {
     return {};
   }
 
+  /** Gives the networks of earlier releases the mark of the network that has their name now. @throws errors of the journal */
+  async addMarks(): Promise<void> {
+    const { journal, plan } = this.#options;
+    for (const { id } of journal.networks.list()) {
+      const record = journal.networks.get(id);
+      const network = record && record.mark === undefined && plan.network(record.network);
+      if (network) await journal.networks.put({ ...record, mark: markOf(network) });
+    }
+  }
+
   /** Also removes endpoints that Docker has not deleted. The collector handles the fabric network. */
   async forgetNetwork(id: string): Promise<void> {
     const { journal } = this.#options;
@@ -92,10 +103,12 @@ export class NetworkDriver {
     for (const pool of journal.pools.list()) if (pool.takenBy === id) await journal.pools.delete(pool.id);
   }
 
-  /** @throws DOCKER_NETWORK_NOT_FOUND, DOCKER_ADDRESS_INVALID, DOCKER_ENDPOINT_EXISTS */
+  /** @throws DOCKER_NETWORK_NOT_FOUND, DOCKER_ADDRESS_INVALID, DOCKER_ENDPOINT_EXISTS, ENDPOINT_TENANT_CONFLICT */
   async createEndpoint(message: NetworkMessage<"CreateEndpoint">): Promise<object> {
-    const { journal, clock } = this.#options;
+    const { journal, plan, clock } = this.#options;
     const network = this.#network(message.NetworkID);
+    if (isLeftOver(network.mark, plan.network(network.network)))
+      throw leftOverRefusal("docker", short(network.id), network.network);
     const { Address, AddressIPv6, MacAddress } = message.Interface;
     const addresses = [Address, AddressIPv6].filter((text) => text !== "").map(ipIn);
     const [first] = addresses;

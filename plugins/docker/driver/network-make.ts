@@ -17,6 +17,7 @@ import {
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { shellLine } from "../../../host/index.ts";
+import { markOf } from "../../endpoint/network-mark.ts";
 import {
   allowsMasquerade,
   type BridgeOptions,
@@ -67,9 +68,11 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   // A block of this node keeps the network when the Docker network for which it was created is removed.
   if (existing && isMadeName(name)) await addresses.assertCanAllocate(name);
   const reserved = existing ? auxiliary(message) : [];
+  const network = existing ?? plan.network(name);
   await journal.networks.put({
     id,
     network: name,
+    ...(network && { mark: markOf(network) }),
     internal: (existing ?? options).policy === "internal",
     ...(options.mtu !== undefined && { mtu: options.mtu }),
     bridgeOptions,

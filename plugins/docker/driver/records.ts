@@ -44,6 +44,8 @@ export interface DockerNetwork {
   readonly id: string;
   /** Name of the fabric network. */
   readonly network: string;
+  /** Tells that network from later ones of its name. Absent in a record of 0.9.0 or earlier, until the collector has added it. */
+  readonly mark?: string;
   /** True for a network without access to the outside. */
   readonly internal: boolean;
   readonly mtu?: number;

@@ -102,7 +102,7 @@ test.each([
 test("a tenant's container on Docker's bridge is reported, and no check connects to it there", () => {
   const labels = { "heddle.service": "db", "heddle.check.tcp": "172.17.0.2:80" };
   const { services, problem } = plan(["physics"], labels, { otherAddresses: [parseIp("172.17.0.2")] });
-  expect(problem).toContain("also lists it at 172.17.0.2, outside of its tenant");
+  expect(problem).toContain("also has the address 172.17.0.2, outside of its tenant");
   expect(services).toEqual([]);
 });
 

@@ -191,7 +191,7 @@ export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
 export { placeQuery } from "./query/query-failover.ts";
-export { assertQuery } from "./query/query-writer.ts";
+export { assertQuery } from "./query/query-rules.ts";
 export { queryTopic, runQuery } from "./query/run-query.ts";
 export type { RegistryReads } from "./reads.ts";
 export { LinearRegex } from "./regex/linear-regex.ts";

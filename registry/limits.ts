@@ -9,7 +9,7 @@ import { rightsCachedMax } from "./acl/token-rights.ts";
 import { writesBytesMax, writesPerTxnMax } from "./catalog/catalog-writer.ts";
 import { changeBytesMax, changesMax } from "./change/change-log.ts";
 import { segmentBytesMax, segmentsPerNodeMax } from "./coordinate/coordinate-writer.ts";
-import { eventPayloadBytesMax, eventsMax, eventTextBytesMax, tenantEventsMax } from "./event/event-writer.ts";
+import { eventPayloadBytesMax, eventsMax, eventTextBytesMax, tenantEventsMax } from "./event/event-limits.ts";
 import { endsInFlightMax } from "./expiry-worker.ts";
 import {
   historyAgeDefaultMs,
@@ -33,7 +33,7 @@ import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-poli
 import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
 import { publicAddressHoldMs } from "./public-addresses/holds.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
-import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
+import { queriesMax, queryBytesMax } from "./query/query-rules.ts";
 import { regexStepsMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
 import { pulseLimits } from "./servers/pulse-limits.ts";

@@ -14,10 +14,11 @@ import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
 import { syncCheck, syncCheckId } from "./catalog/sync-check.ts";
 import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
-import { EventWriter, eventsMax } from "./event/event-writer.ts";
+import { eventsMax } from "./event/event-limits.ts";
+import type { EventWriter } from "./event/event-writer.ts";
 import type { HistoryRule } from "./history/history-model.ts";
 import { withHistory } from "./history/history-store.ts";
-import { HistoryWriter } from "./history/history-writer.ts";
+import type { HistoryWriter } from "./history/history-writer.ts";
 import { checkKey, liveKey, nodeChecksPrefix, nodeServicesPrefix, serviceKey } from "./keys.ts";
 import { KvWriter, kvValueBytesMax } from "./kv/kv-writer.ts";
 import {
@@ -33,7 +34,8 @@ import {
   type SessionEntry,
 } from "./model.ts";
 import { applied } from "./own-write.ts";
-import { QueryWriter, queriesMax } from "./query/query-writer.ts";
+import { queriesMax } from "./query/query-rules.ts";
+import type { QueryWriter } from "./query/query-writer.ts";
 import type { RegistryReads } from "./reads.ts";
 import type { SessionSpec } from "./session/plan-session.ts";
 import { SessionWriter, sessionsMax } from "./session/session-writer.ts";
@@ -66,12 +68,12 @@ export class RegistryWriter implements RegistryWrites {
   readonly #catalog: CatalogWriter;
   readonly #kv: KvWriter;
   readonly #sessions: SessionWriter;
-  readonly #events: EventWriter;
-  readonly #queries: QueryWriter;
-  /** Most fabrics never need these two, so their code loads at the first use. */
+  /** Most fabrics never need these five, so their code loads at the first use. */
+  readonly #events: () => Promise<EventWriter>;
+  readonly #queries: () => Promise<QueryWriter>;
   readonly #txns: () => Promise<TxnWriter>;
   readonly #snapshots: () => Promise<SnapshotWriter>;
-  readonly #history: HistoryWriter;
+  readonly #history: () => Promise<HistoryWriter>;
   readonly #onCheckWritten: RegistryWriterOptions["onCheckWritten"];
   readonly #perNode = writeQueue();
   readonly #ruleWrites = writeQueue();
@@ -94,15 +96,18 @@ export class RegistryWriter implements RegistryWrites {
       (txns ??= import("./txn/txn-writer.ts").then(
         ({ TxnWriter }) => new TxnWriter(keeping, options.registry, options.clock, valueBytesMax),
       ));
-    this.#history = new HistoryWriter(options.store, options.registry);
+    this.#history = async () =>
+      new (await import("./history/history-writer.ts")).HistoryWriter(options.store, options.registry);
     this.#snapshots = async () =>
       new (await import("./snapshot/snapshot-writer.ts")).SnapshotWriter(options.store, options.registry);
     const newId = options.newId ?? randomUUID;
     const sessions = options.sessionsMax ?? sessionsMax;
     this.#sessions = new SessionWriter(keeping, options.registry, newId, sessions);
     this.#sessionQuota = new Quota(sessions, () => this.#registry.status().sessions, writeQueue());
-    this.#queries = new QueryWriter(options.store, options.registry, newId);
-    this.#events = new EventWriter(options.store, options.registry, newId);
+    this.#queries = async () =>
+      new (await import("./query/query-writer.ts")).QueryWriter(options.store, options.registry, newId);
+    this.#events = async () =>
+      new (await import("./event/event-writer.ts")).EventWriter(options.store, options.registry, newId);
   }
 
   async upsertNode(node: NodeRecord): Promise<WriteResult> {
@@ -217,12 +222,12 @@ export class RegistryWriter implements RegistryWrites {
 
   async putHistoryRule(rule: HistoryRule): Promise<WriteResult> {
     return this.#ruleWrites.run("a history rule", async () =>
-      this.#seen({ revision: await this.#history.put(rule), changed: true }),
+      this.#seen({ revision: await (await this.#history()).put(rule), changed: true }),
     );
   }
 
   async deleteHistoryRule(prefix: string): Promise<WriteResult> {
-    return this.#seen({ revision: await this.#history.delete(prefix), changed: true });
+    return this.#seen({ revision: await (await this.#history()).delete(prefix), changed: true });
   }
 
   async expireKey(lease: string): Promise<void> {
@@ -273,20 +278,24 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async fireEvent(event: Omit<EventRecord, "id">): Promise<EventEntry> {
-    return this.#eventQuota.run(async () => (await this.#seen(await this.#events.fire(event))).event);
+    return this.#eventQuota.run(
+      async () => (await this.#seen(await (await this.#events()).fire(event))).event,
+    );
   }
 
   /** @param id of a deleted query that is restored */
   async createQuery(query: Omit<QueryRecord, "id">, id?: string): Promise<string> {
-    return this.#queryQuota.run(async () => (await this.#seen(await this.#queries.create(query, id))).id);
+    return this.#queryQuota.run(
+      async () => (await this.#seen(await (await this.#queries()).create(query, id))).id,
+    );
   }
 
   async updateQuery(id: string, query: Omit<QueryRecord, "id">): Promise<void> {
-    await this.#seen({ revision: await this.#queries.update(id, query) });
+    await this.#seen({ revision: await (await this.#queries()).update(id, query) });
   }
 
   async deleteQuery(id: string): Promise<void> {
-    await this.#seen({ revision: await this.#queries.delete(id) });
+    await this.#seen({ revision: await (await this.#queries()).delete(id) });
   }
 
   async putCoordinate(coordinate: CoordinateRecord): Promise<WriteResult> {

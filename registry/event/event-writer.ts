@@ -8,15 +8,7 @@ import { eventKey } from "../keys.ts";
 import type { EventEntry, EventRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
-
-/** User events kept; the oldest are dropped first. */
-export const eventsMax = 256;
-/** User events kept of each tenant, beside the others. */
-export const tenantEventsMax = 64;
-/** Payload of a user event; larger ones return 413. */
-export const eventPayloadBytesMax = 8 * 1024;
-/** Name and each filter of a user event. */
-export const eventTextBytesMax = 512;
+import { eventPayloadBytesMax, eventsMax, eventTextBytesMax, tenantEventsMax } from "./event-limits.ts";
 
 export class EventWriter {
   readonly #store: Store;

@@ -9,12 +9,7 @@ import { queryKey, queryNameKey, sessionKey } from "../keys.ts";
 import type { QueryEntry, QueryRecord, SessionEntry } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention, transaction } from "../transaction.ts";
-import { assertTemplate } from "./query-template.ts";
-
-/** Prepared queries. */
-export const queriesMax = 4096;
-/** Prepared query as JSON. */
-export const queryBytesMax = 8 * 1024;
+import { assertQuery, isNamed, queriesMax } from "./query-rules.ts";
 
 export class QueryWriter {
   readonly #store: Store;
@@ -98,28 +93,6 @@ export class QueryWriter {
     const existing = this.#registry.session(session);
     return existing && !existing.ending ? existing : "unknown";
   }
-}
-
-/** @throws REGISTRY_INVALID */
-export function assertQuery(record: QueryRecord): void {
-  assertTemplate(record);
-  if (encodeQuery(record).length > queryBytesMax)
-    throw new FabricError(
-      "REGISTRY_INVALID",
-      `write a prepared query: it is larger than ${queryBytesMax} bytes`,
-    );
-}
-
-/** Deletes the query and releases its name. */
-export function deletionsOf(query: QueryEntry): Write[] {
-  const writes: Write[] = [{ op: "delete", key: queryKey(query.id) }];
-  if (isNamed(query)) writes.push({ op: "delete", key: queryNameKey(query.name) });
-  return writes;
-}
-
-/** The template that matches every name has an empty name. */
-function isNamed({ name, template }: QueryRecord): boolean {
-  return name !== "" || template !== undefined;
 }
 
 function plan(

@@ -31,7 +31,7 @@ import {
   type SessionEntry,
   type SessionRecord,
 } from "../model.ts";
-import { deletionsOf } from "../query/query-writer.ts";
+import { deletionsOf } from "../query/query-rules.ts";
 import type { RegistryReads } from "../reads.ts";
 import { attemptsMax, contention, transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";

@@ -115,6 +115,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly fastPath?: boolean;
   readonly fastPathHarmless?: readonly string[];
   readonly enableScripts?: boolean;
+  readonly enableLocalScripts?: boolean;
   readonly containerChecks?: "own" | "any";
   readonly servicesDir: string;
   /** False: no Docker Engine. */

@@ -57,6 +57,8 @@ export interface Check extends CheckDefinition {
   readonly id: string;
   /** The service instance that the check belongs to; absent or empty for a check of the node. */
   readonly serviceId?: string;
+  /** A definition file of this node has it, so its author controls the node anyway. */
+  readonly isFromFile?: boolean;
 }
 
 export function isTimed(probe: CheckProbe): probe is TimedProbe {

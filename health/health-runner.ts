@@ -21,6 +21,8 @@ export interface HealthRunnerOptions {
   readonly sink: StatusSink;
   /** Scripts run as the agent's user, so every client that can register one controls the node. Default false. */
   readonly enableScripts?: boolean;
+  /** Allows only the scripts of checks with `isFromFile`. Default false. */
+  readonly enableLocalScripts?: boolean | undefined;
   /** The source for aliases. Without it, aliases are refused. */
   readonly aliases?: AliasSource;
   /** The container engine of this node. Without it, checks in containers are refused. */
@@ -31,6 +33,7 @@ export interface HealthRunnerOptions {
 export class HealthRunner {
   readonly #environment: CheckEnvironment;
   readonly #enableScripts: boolean;
+  readonly #enableLocalScripts: boolean;
   readonly #follows: boolean;
   readonly #checks = new Map<string, RunningCheck>();
   /** Stopped checks that may still have a probe in progress. */
@@ -39,6 +42,7 @@ export class HealthRunner {
   constructor(options: HealthRunnerOptions) {
     const limits = { ...healthLimits, ...options.limits };
     this.#enableScripts = options.enableScripts ?? false;
+    this.#enableLocalScripts = options.enableLocalScripts ?? false;
     this.#environment = {
       clock: options.clock,
       random: options.random,
@@ -62,13 +66,7 @@ export class HealthRunner {
         details: { check: check.id, kind: probe.kind },
       });
     }
-    if (isTimed(probe) && probeTypeOf(probe)?.isProgram && !this.#enableScripts) {
-      throw new FabricError(
-        "HEALTH_SCRIPTS_DISABLED",
-        `run check "${check.id}": script checks are disabled on this node; enable them with --enable-scripts, or use another kind of check`,
-        { details: { check: check.id } },
-      );
-    }
+    if (isTimed(probe) && probeTypeOf(probe)?.isProgram) this.#assertMayRunProgram(check);
     const { checksMax } = this.#environment.limits;
     if (!this.#checks.has(check.id) && this.#checks.size >= checksMax) {
       throw new FabricError(
@@ -134,6 +132,21 @@ export class HealthRunner {
     for (const check of this.#checks.values()) this.#stop(check);
     this.#checks.clear();
     await Promise.all(this.#stopping);
+  }
+
+  /** The advice names the narrower option, because the other one gives the node to every client that may register a service. */
+  #assertMayRunProgram({ id, isFromFile }: Check): void {
+    if (this.#enableScripts || (this.#enableLocalScripts && isFromFile)) return;
+    const why = this.#enableLocalScripts
+      ? "script checks are disabled outside of definition files; move it to such a file"
+      : `script checks are disabled on this node; ${isFromFile ? "" : "define it in a file and "}enable them with --enable-local-scripts`;
+    throw new FabricError(
+      "HEALTH_SCRIPTS_DISABLED",
+      `run check "${id}": ${why}, or use another kind of check`,
+      {
+        details: { check: id },
+      },
+    );
   }
 
   #lacking({ probe: { kind } }: Check): string | undefined {

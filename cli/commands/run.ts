@@ -318,6 +318,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     datacenter,
     zone,
     enableScripts,
+    ...(flags.enableLocalScripts && { enableLocalScripts: true }),
     ...(flags.containerChecks && { containerChecks: flags.containerChecks }),
     ...(flags.fastPath !== undefined && { fastPath: flags.fastPath }),
     ...(flags.fastPathHarmless && { fastPathHarmless: flags.fastPathHarmless.map(parseRuleName) }),

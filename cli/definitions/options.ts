@@ -204,7 +204,14 @@ export function agentOptions(command: Command): Command {
       "--acl-token-file <file>",
       "file with the agent's ACL token, used for DNS and for requests without a token",
     )
-    .option("--enable-scripts", "allow health checks that run a command, on this host or in a container")
+    .option(
+      "--enable-local-scripts",
+      "allow health checks that run a command, but only those of definition files",
+    )
+    .option(
+      "--enable-scripts",
+      "allow health checks that run a command, also those of API clients and container labels, which then control this host",
+    )
     .addOption(
       new Option(
         "--container-checks <targets>",

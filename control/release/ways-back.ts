@@ -193,6 +193,7 @@ const ofMachines = {
   "fast-path-harmless": { since: "0.10.0", keys: ["fast-path-harmless"] },
   /** The rollback deletes the table that refuses the networks which fill the conntrack table. */
   "conntrack-room": { since: "0.10.0" },
+  "local-scripts": { since: "0.10.0", keys: ["enable-local-scripts"] },
 } satisfies Readonly<Record<string, Omit<WayBack, "undo"> & { readonly since: string }>>;
 
 export type NewerFeature = Capability | keyof typeof ofMachines;

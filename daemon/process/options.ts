@@ -155,6 +155,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly fastPathHarmless?: readonly string[];
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;
+  /** Allows the scripts of definition files only. */
+  readonly enableLocalScripts?: boolean;
   /** The targets that checks from the labels of containers may have. Default: `own`. */
   readonly containerChecks?: "own" | "any";
   /** Folder with definition files of services and checks, which need not exist. */

@@ -30,7 +30,8 @@ export const healthCodes = [
   /**
    * The node does not allow script checks. They are off by default, because anyone who can register a script can
    * run programs as the agent.
-   * Fix: Use another type of check, or start the agent with `--enable-scripts`.
+   * Fix: Use another type of check, or define the check in a file and start the agent with `--enable-local-scripts`. With
+   * `--enable-scripts`, the agent also runs the programs of API clients and of container labels.
    */
   "HEALTH_SCRIPTS_DISABLED",
 ] as const;

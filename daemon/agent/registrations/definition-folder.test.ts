@@ -18,13 +18,14 @@ function host() {
   const logged = [] as string[];
   const keep = (fields: object, message: string) => void logged.push(`${message} ${JSON.stringify(fields)}`);
   const log: Log = { debug: keep, info: keep, warn: keep, error: keep };
-  const start = async (enableScripts = false) => {
+  const start = async (enableScripts = false, enableLocalScripts = false) => {
     const ask = () => Promise.reject(new Error("no server"));
     const opened = await openRegistrations({
       node: "n1",
       store,
       clock,
       enableScripts,
+      enableLocalScripts,
       servicesDir,
       ask,
       log,
@@ -154,7 +155,7 @@ test("what the node refuses is reported with its line, and applies when the caus
   write("web.hcl", text('args = ["true"]'));
   const first = await start();
   expect(first.ids()).toEqual([]);
-  expect(first.components()[0]?.summary).toMatch(/web\.hcl, line 1: .*--enable-scripts/);
+  expect(first.components()[0]?.summary).toMatch(/web\.hcl, line 1: .*--enable-local-scripts/);
   write("web.hcl", text('tcp = "127.0.0.1:1"'));
   await noticed(() => first.ids().length === 1);
   write("web.hcl", text('args = ["true"]'));
@@ -246,4 +247,32 @@ test("a check with a value that cannot be sent is critical and reported, and its
   write("web.json", withMethod("G T"));
   await noticed(() => components()[0]?.state !== "ok");
   expect(state.check("service:web")?.definition.probe).toMatchObject({ method: "HEAD" });
+});
+
+const program = { probe: { kind: "script", args: ["/bin/true"], intervalMs: 1000 } } as const;
+const programFile = '{"service": {"name": "db", "check": {"args": ["/bin/true"], "interval": "1s"}}}';
+
+test("with local scripts, a file may run a program, and a client may not", async () => {
+  const { start, write } = host();
+  write("db.json", programFile);
+  const { backend, state, checks } = await start(false, true);
+  expect(state.check("service:db")?.record.output).toBe("");
+  const refusal = { code: "HEALTH_SCRIPTS_DISABLED" };
+  // The name of a file's check gives no right.
+  const service = { name: "web", checks: [{ ...program, name: "service:db" }] };
+  await expect(backend.registerService(service, { replaceChecks: false })).rejects.toMatchObject(refusal);
+  await expect(backend.registerCheck({ ...program, name: "more" }, "db")).rejects.toMatchObject(refusal);
+  await expect(backend.registerCheck({ ...program, name: "service:db" }, "db")).rejects.toThrow("db.json");
+  expect(checks()).toEqual(["service:db"]);
+});
+
+test("with local scripts, a restart resumes the programs of files, and not those that clients have stored", async () => {
+  const { start, write } = host();
+  write("db.json", programFile);
+  const first = await start(true);
+  await first.backend.registerCheck({ ...program, name: "planted" }, "db");
+  await first.close();
+  const { state } = await start(false, true);
+  expect(state.check("service:db")?.record.output).toBe("");
+  expect(state.check("planted")?.record.output).toContain("disabled outside of definition files");
 });

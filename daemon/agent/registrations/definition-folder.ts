@@ -61,19 +61,22 @@ export class DefinitionFolder {
   #timer: Timer | undefined;
   #unsubscribe: (() => void) | undefined;
 
-  /** Reads the folder once, and then follows it. */
-  static async open(options: DefinitionFolderOptions): Promise<DefinitionFolder> {
+  /** Reads from the journal which registrations come from files. */
+  static async load(options: DefinitionFolderOptions): Promise<DefinitionFolder> {
     const stored = await readJson<readonly (readonly [Subject, Origin])[]>(options.store, originsKey);
-    const folder = new DefinitionFolder(options, new Map(stored));
-    await folder.#readAll();
-    folder.#follow();
-    return folder;
+    return new DefinitionFolder(options, new Map(stored));
   }
 
   private constructor(options: DefinitionFolderOptions, origins: Origins) {
     this.#options = options;
     this.#origins = origins;
     this.#kept = JSON.stringify([...origins]);
+  }
+
+  /** Reads the folder once, and then follows it. */
+  async start(): Promise<void> {
+    await this.#readAll();
+    this.#follow();
   }
 
   /** Returns the file that a service or check comes from. */

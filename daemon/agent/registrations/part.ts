@@ -17,6 +17,7 @@ export const registrationsPart = agentPart({
       clock,
       limits: options.limits?.registrations,
       enableScripts: options.enableScripts,
+      enableLocalScripts: options.enableLocalScripts,
       servicesDir: options.servicesDir,
       consulNamespace: options.consulNamespace,
       ask: async (request) => (await api.promise)(request),

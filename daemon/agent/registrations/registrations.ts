@@ -35,6 +35,8 @@ export interface RegistrationsOptions {
   /** Uniform in [0, 1): spreads the first runs of checks. */
   readonly random?: () => number;
   readonly enableScripts: boolean;
+  /** Allows the scripts of definition files only. */
+  readonly enableLocalScripts?: boolean | undefined;
   /** Folder with definition files. */
   readonly servicesDir?: string;
   /** The namespace that counts as `default` in those files. */
@@ -86,14 +88,29 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     random,
     sink,
     enableScripts,
+    enableLocalScripts: options.enableLocalScripts,
     // Stored checks keep running after the limit was lowered; the state refuses new ones.
     limits: { checksMax: Math.max(limits.checksMax ?? healthLimits.checksMax, state.checks().length) },
     aliases: aliasSource({ node, state, clock, ask }),
     ...(exec && { exec }),
   });
+  const files =
+    servicesDir === undefined
+      ? undefined
+      : await DefinitionFolder.load({
+          folder: servicesDir,
+          consulNamespace,
+          registrations: agentBackend(state, runner, { isFromFile: true }),
+          store,
+          clock,
+          limits,
+          log,
+        });
   const start = ({ record, definition, ttlFromMs }: RegisteredCheck, isResumed = false) => {
     const { id, serviceId, status } = record;
-    const check = { ...definition, id, serviceId, status };
+    // The journal may hold a script that a client has registered under earlier settings.
+    const isFromFile = files?.fileOf(`check ${id}`) !== undefined;
+    const check = { ...definition, id, serviceId, status, isFromFile };
     // Prevents a negative time after the wall clock was set back.
     const setAgoMs = ttlFromMs === undefined ? 0 : Math.max(0, clock.wallMs() - ttlFromMs);
     try {
@@ -113,19 +130,8 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     for (const id of stopped) runner.remove(id);
     for (const check of started) start(check);
   });
-  const own = agentBackend(state, runner);
-  const files =
-    servicesDir === undefined
-      ? undefined
-      : await DefinitionFolder.open({
-          folder: servicesDir,
-          consulNamespace,
-          registrations: own,
-          store,
-          clock,
-          limits,
-          log,
-        });
+  const own = agentBackend(state, runner, { isFromFile: false });
+  await files?.start();
   let syncFailure: FabricError | undefined;
   let refused: ReadonlyMap<string, FabricError> = new Map();
   return {
@@ -203,10 +209,14 @@ function syncComponents(
   return problemRows("catalog-sync", [problem], { code: error.code });
 }
 
-function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {
+function agentBackend(
+  state: AgentState,
+  runner: HealthRunner,
+  source: { readonly isFromFile: boolean },
+): AgentBackend {
   const accept = (check: CheckDefinition, serviceId: string, onFlaw?: (error: Error) => void) =>
     runner.assertAccepts(
-      { ...check, id: check.id || check.name || `service:${serviceId}`, serviceId },
+      { ...check, id: check.id || check.name || `service:${serviceId}`, serviceId, ...source },
       onFlaw,
     );
   return {

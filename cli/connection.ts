@@ -1,6 +1,7 @@
 /**
  * Selects the API for a command: `--http`, else the address in Consul's environment variables, else the socket of the local
- * agent, else that of the local server. The variables of Consul's command line have the same meaning here.
+ * agent, else that of the local server. The variables of Consul's command line have the same meaning here, but a command
+ * refuses an address from them if Consul itself answers there.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -28,11 +29,19 @@ export function connectServer(options: RemoteOptions): ApiClient {
 }
 
 export function connect(options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">): ApiClient {
-  const { http = consulAddress(), runDir } = options;
+  const { http, runDir } = options;
   if (http !== undefined) return client(parseApiAddress(http), options);
+  const inherited = consulAddress();
+  if (inherited !== undefined)
+    return client(parseApiAddress(inherited), options, { addressVariable: "CONSUL_HTTP_ADDR" });
   const server = join(runDir, apiSockets.server);
   const agent = join(runDir, apiSockets.agent);
   return client({ kind: "unix", path: !existsSync(agent) && existsSync(server) ? server : agent }, options);
+}
+
+/** Connects to the socket of this host's agent, whatever Consul's variables say. For commands that change this host. */
+export function connectAgent(runDir: string): ApiClient {
+  return client({ kind: "unix", path: join(runDir, apiSockets.agent) }, { runDir });
 }
 
 /** Returns true if `connect` chooses a socket in the run directory. */
@@ -43,8 +52,10 @@ export function isLocal({ http }: RemoteOptions): boolean {
 function client(
   address: ApiAddress,
   options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">,
+  origin: Pick<ApiClientOptions, "addressVariable"> = {},
 ): ApiClient {
   return new ApiClient(address, {
+    ...origin,
     // Otherwise missing rights would look like missing data, and an incomplete export would pass for a backup.
     onFiltered: () =>
       noteOnce("entries that the token may not read are left out; set HEDDLE_TOKEN to one that may"),

@@ -11,7 +11,7 @@ import {
 } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
+import { formatDuration, shellWord } from "../../base/text/index.ts";
 import type { LabelChanges, NetworkChanges, NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
@@ -35,6 +35,9 @@ export const clientTimeoutMs = 30_000;
 const scopedPaths =
   /^\/v1\/(?!heddle\/)|^\/v1\/heddle\/(?:kv|history|watch|discover|checks|explain|plan|apply|sets|declaration)\b/;
 
+/** Every process of every release has this route, and Consul lacks it. */
+const statusPath = "/v1/heddle/status";
+
 export interface ClientResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
@@ -56,6 +59,8 @@ export interface ApiClientOptions {
   readonly onFiltered?: () => void;
   /** Called for each response of a socket that granted more rights than the token has. */
   readonly onTokenIgnored?: () => void;
+  /** The variable of Consul that named the address. It may be meant for Consul itself, which then gets no request. */
+  readonly addressVariable?: string;
 }
 
 export class ApiClient {
@@ -67,6 +72,8 @@ export class ApiClient {
   readonly #scope: string;
   readonly #onFiltered: (() => void) | undefined;
   readonly #onTokenIgnored: (() => void) | undefined;
+  readonly #addressVariable: string | undefined;
+  #isHeddle = false;
 
   constructor(address: ApiAddress, options: ApiClientOptions = {}) {
     this.#token = options.token;
@@ -77,10 +84,11 @@ export class ApiClient {
     this.#scope = options.scope ?? "";
     this.#onFiltered = options.onFiltered;
     this.#onTokenIgnored = options.onTokenIgnored;
+    this.#addressVariable = options.addressVariable;
   }
 
   status(): Promise<ProcessStatus> {
-    return this.json("GET", "/v1/heddle/status");
+    return this.json("GET", statusPath);
   }
 
   leases(): Promise<readonly NamedLease[]> {
@@ -230,6 +238,7 @@ export class ApiClient {
 
   /** Resolves when the response headers have arrived. The time limit applies to periods without traffic. */
   async #open(method: string, path: string, body?: AsyncIterable<Uint8Array>): Promise<IncomingMessage> {
+    if (this.#addressVariable) await this.#assertHeddle();
     const options = await this.#request(method, path);
     return new Promise((resolve, reject) => {
       const fail = (cause: unknown) =>
@@ -261,12 +270,31 @@ export class ApiClient {
     return { ...request, ...where, createConnection };
   }
 
-  /** Returns every response, whatever its status. The signal ends the request. @throws API_UNREACHABLE, API_TIMEOUT */
+  /** Returns every response, whatever its status. The signal ends the request. @throws API_UNREACHABLE, API_TIMEOUT, API_NOT_HEDDLE */
   async exchange(
     method: string,
     path: string,
     body?: Uint8Array | string,
     signal?: AbortSignal,
+  ): Promise<ClientResponse> {
+    if (this.#addressVariable) await this.#assertHeddle(signal);
+    const response = await this.#exchange(method, path, body, signal);
+    // Consul's answer is that of an earlier release of Heddle, for which the advice is an upgrade.
+    if (path.startsWith("/v1/heddle/") && isUnknownPath(response)) await this.#assertHeddle(signal);
+    return response;
+  }
+
+  /** OPTIONS needs neither a token nor a server. @throws API_NOT_HEDDLE */
+  async #assertHeddle(signal?: AbortSignal): Promise<void> {
+    this.#isHeddle ||= !isUnknownPath(await this.#exchange("OPTIONS", statusPath, undefined, signal));
+    if (!this.#isHeddle) throw notHeddle(this.#address, this.#addressVariable);
+  }
+
+  async #exchange(
+    method: string,
+    path: string,
+    body: Uint8Array | string | undefined,
+    signal: AbortSignal | undefined,
   ): Promise<ClientResponse> {
     const address = this.#address;
     const options = await this.#request(method, path);
@@ -361,8 +389,26 @@ export function assertDone(response: ClientResponse): ClientResponse {
   );
 }
 
+/** Early releases of Consul send no text. A proxy that passes only some routes sends its own. */
+function isUnknownPath({ status, body }: ClientResponse): boolean {
+  return status === 404 && (body.length === 0 || body.toString().startsWith("Invalid URL path"));
+}
+
+function notHeddle(address: ApiAddress, variable: string | undefined): FabricError {
+  const where = `${placeOf(address)}${variable ? `, which ${variable} names` : ""}`;
+  return new FabricError("API_NOT_HEDDLE", `use the API at ${where}: it is Consul's, not Heddle's`, {
+    fix: variable
+      ? `run \`unset ${shellWord(variable)}\`, or choose the address with --http`
+      : "use Heddle's address",
+  });
+}
+
+function placeOf(address: ApiAddress): string {
+  return address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
+}
+
 function unreachable(address: ApiAddress, cause: unknown): FabricError {
-  const where = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
+  const where = placeOf(address);
   const errno = (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
   const why = errno === "" || isTlsFailure(errno) ? messageOf(cause) : errno;
   return new FabricError(

@@ -23,7 +23,7 @@ import {
 } from "../../daemon/index.ts";
 import { planPurge, purge, rollBack } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
-import { connect } from "../connection.ts";
+import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { checkRollback } from "../rollback-checks.ts";
@@ -84,7 +84,7 @@ async function agentsPlan(
   flags: DownFlags,
   running: readonly RunningProcess[],
 ): Promise<readonly string[] | undefined> {
-  return running.some(({ role }) => role !== "server") ? connect(flags).purgePlan() : undefined;
+  return running.some(({ role }) => role !== "server") ? connectAgent(flags.runDir).purgePlan() : undefined;
 }
 
 export async function stop({ role, pid }: RunningProcess): Promise<void> {

@@ -58,6 +58,12 @@ export const apiCodes = [
    */
   "API_PROVIDER_FAILED",
   /**
+   * The address has Consul's API, but not Heddle's. If it came from `CONSUL_HTTP_ADDR`, the command has read and changed nothing there.
+   * Fix: Unset that variable, so that the command uses the local socket, or give Heddle's address with `--http`. To
+   * read or write Consul's keys on purpose, give Consul's address with `--http`.
+   */
+  "API_NOT_HEDDLE",
+  /**
    * The API refused the request, or the client cannot use the response.
    * Fix: Read the status and the text of the response in the message. If the response is not JSON, check that the
    * address is Heddle's.

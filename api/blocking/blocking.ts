@@ -78,10 +78,23 @@ export function blockingRead(
   if (index === 0) return answerPlain(read);
   if (registry.indexOf(topic) > index) return answerWatcher(read);
   query.release();
-  // The new store would take long to reach such an index, and the client would miss the restore and all changes until then.
-  const mayBeForeign = index > registry.indexOf(topic) && context.isRestoredLately?.();
-  const boundMs = mayBeForeign ? Math.min(boundedWaitMs(waitMs), fanoutLimits.foreignIndexWaitMs) : waitMs;
+  const boundMs = waitForIndexMs(context, index, registry.indexOf(topic), waitMs);
   return context.longPolls.wait(topic, index, boundMs, request, read.mode).then(() => answerAfterWait(read));
+}
+
+/**
+ * Returns how long a query may wait with this index. An index of another store, such as Consul's or that before a restore, would
+ * hide every change until this store reaches it. The wait is short and not zero, because some clients never lower their index.
+ * @param current the index of the requested data
+ */
+export function waitForIndexMs(
+  { registry, isRestoredLately }: Pick<ReadContext, "registry" | "isRestoredLately">,
+  index: number,
+  current: number,
+  waitMs: number | undefined,
+): number {
+  const mayBeForeign = index > current && (index > Math.max(1, registry.index) || isRestoredLately?.());
+  return Math.min(boundedWaitMs(waitMs), mayBeForeign ? fanoutLimits.foreignIndexWaitMs : Infinity);
 }
 
 /** The data may have aged beyond `max_stale` during the wait. */

@@ -18,6 +18,6 @@ export const fanoutLimits = {
   lockQuietMs: 100,
   /** Maximum delay for a reader of a lock that keeps changing. */
   lockWakeMaxMs: 1000,
-  /** Maximum wait of a blocking query soon after the restore of a store, if its index may come from the previous store. */
+  /** Maximum wait of a blocking query whose index is ahead of the store, or soon after a restore ahead of its data. */
   foreignIndexWaitMs: 5000,
 } as const;

@@ -16,12 +16,16 @@ const send = (method: string, target: string) =>
   fetch(origin + target, { method, headers })
     .then((response) => response.text())
     .catch(() => undefined);
+/** An index that is ahead of the store waits only for seconds, so a query that was not refused takes its place again. */
+async function watch(target: string): Promise<void> {
+  while ((await send("GET", target)) === "");
+}
 const resolver = new Resolver({ timeout: 500, tries: 1 });
 resolver.setServers(["169.254.1.1"]);
 
 setTimeout(() => process.exit(), Number(seconds) * 1000);
 for (let n = 0; n < watchers; n++) {
-  void send("GET", `/v1/kv/${tenant}/watched/${n}?index=999999999&wait=${seconds}s`);
+  void watch(`/v1/kv/${tenant}/watched/${n}?index=999999999&wait=${seconds}s`);
   if (n % watchersAtOnce === 0) await send("GET", "/v1/status/leader");
 }
 process.stdout.write("flooding\n");

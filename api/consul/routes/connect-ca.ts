@@ -7,11 +7,9 @@
 import { createHash, X509Certificate } from "node:crypto";
 import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
-import { boundedWaitMs } from "../../blocking/long-polls.ts";
+import { type ReadContext, readHeaders, waitForIndexMs } from "../../blocking/blocking.ts";
 import { readMode, waitSignal } from "../../blocking/read-mode.ts";
 import type { AuthorityBackend } from "../../heddle/fabric-backend.ts";
-import type { Query } from "../../http/query.ts";
 import { type ApiHandler, type ApiResponse, changed } from "../../http/request.ts";
 import { type Call, json, type Route } from "../../http/route.ts";
 
@@ -38,7 +36,7 @@ export function connectCaRoutes(
 ): readonly Route[] {
   const roots = async (call: Call): Promise<ApiResponse> => {
     const mode = readMode(call.query, context.registry.datacenter);
-    const revision = await revisionAfterWait(backend, clock, call.query, waitSignal(context.registry, call));
+    const revision = await revisionAfterWait(context, backend, clock, call);
     const headers = readHeaders(context, revision, mode);
     const { fabric, authorities } = await backend.authorities();
     if (call.query.has("pem"))
@@ -66,14 +64,17 @@ export function forwardedCaRoute(forward: ApiHandler): Route {
 
 /** Returns the revision when it exceeds the request's index, or when the wait is over. */
 async function revisionAfterWait(
+  context: ReadContext,
   backend: AuthorityBackend,
   clock: Clock,
-  query: Query,
-  signal: AbortSignal,
+  call: Call,
 ): Promise<number> {
+  const { query } = call;
+  const signal = waitSignal(context.registry, call);
   const index = query.uint("index", "Invalid index");
-  const waitMs = boundedWaitMs(query.duration("wait", "Invalid wait time"));
+  const wait = query.duration("wait", "Invalid wait time");
   if (!index) return backend.revision();
+  const waitMs = waitForIndexMs(context, Number(index), await backend.revision(), wait);
   signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const compare = () =>

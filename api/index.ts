@@ -125,6 +125,7 @@ export {
   isByteStream,
   isStreamed,
   pathOf,
+  plainText,
 } from "./http/request.ts";
 export { secretOfClient } from "./http/request-client.ts";
 export { RequestShares } from "./http/request-shares.ts";

@@ -101,6 +101,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly nodeMeta?: readonly string[];
   readonly advertise?: string;
   readonly zone: string;
+  readonly plainHttp?: string;
   readonly dns: string;
   readonly upstream?: readonly string[];
   readonly forward?: readonly string[];

@@ -100,7 +100,7 @@ export async function up(
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,
-      ...httpsPlace(flags),
+      ...furtherPlaces(flags),
       DNS: flags.dns,
       CNI: join(flags.runDir, cniSocket),
       ...(flags.grpc !== undefined && { gRPC: flags.grpc }),
@@ -191,7 +191,7 @@ export async function server(
     live: {},
     where: {
       HTTP: `http://${flags.http}`,
-      ...httpsPlace(flags),
+      ...furtherPlaces(flags),
       gRPC: flags.grpc,
       store: shownStore(storeOf(flags), flags.dataDir, joining),
     },
@@ -229,7 +229,7 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,
-      ...httpsPlace(flags),
+      ...furtherPlaces(flags),
       DNS: flags.dns,
       CNI: join(flags.runDir, cniSocket),
       server: serversOf(flags).join(", "),
@@ -280,8 +280,14 @@ function httpsOption(flags: ListeningFlags): { readonly https?: HttpsOptions } {
   };
 }
 
-function httpsPlace({ https }: ListeningFlags): { readonly HTTPS?: string } {
-  return https === undefined ? {} : { HTTPS: `https://${https}` };
+function furtherPlaces({
+  https,
+  plainHttp,
+}: Pick<AgentFlags, "https" | "plainHttp">): Record<string, string> {
+  return {
+    ...(https !== undefined && { HTTPS: `https://${https}` }),
+    ...(plainHttp !== undefined && { "plain HTTP": `http://${plainHttp}` }),
+  };
 }
 
 /** Returns the domain of the Mesos-DNS HTTP interface, if that is enabled. */
@@ -343,6 +349,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...httpsOption(flags),
     ...(flags.httpHost && { httpHosts: flags.httpHost }),
     ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
+    ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
     dns: parseHostPort("--dns", flags.dns),
     answers: {
       panicThreshold: share("--panic-threshold", flags.panicThreshold),

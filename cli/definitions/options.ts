@@ -136,6 +136,10 @@ export function agentOptions(command: Command): Command {
     )
     .option("--http <host:port>", "listen address for the HTTP API", "127.0.0.1:8500")
     .option(
+      "--plain-http <host:port>",
+      "also serve the API without TLS on this address, for example 0.0.0.0:8500; needs ACLs that deny, and sends tokens in the clear",
+    )
+    .option(
       "--dns <host:port>",
       "listen address for DNS queries of the host; containers use 169.254.1.1:53",
       "127.0.0.1:8600",

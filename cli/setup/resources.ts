@@ -33,6 +33,8 @@ export function portsOf(settings: Settings): readonly Resource[] {
   const { grpc, https, http, dns } = listenersOf(settings);
   const port = (protocols: string, address: HostPort | undefined, purpose: string): Resource[] =>
     address ? [{ kind: "port", value: `${protocols} ${printHostPort(address)}`, purpose }] : [];
+  // Not among the listeners that must be free, because its address may appear only when Heddle runs.
+  const plainHttp = settings.value("plain-http");
   const publicAddress = settings.value("public-address");
   const wireguardPort = publicAddress && (settings.value("wireguard-port") ?? publicPortOf(publicAddress));
   const wireguard: Resource = {
@@ -51,6 +53,11 @@ export function portsOf(settings: Settings): readonly Resource[] {
     { kind: "port", value: "UDP 7272", purpose: "probes for direct paths between nodes; optional" },
     ...port("TCP", https, "HTTPS API"),
     ...port("TCP", http, "HTTP API and web page"),
+    ...port(
+      "TCP",
+      plainHttp === undefined ? undefined : parseHostPort("plain-http", plainHttp),
+      "HTTP API without TLS, for containers and other machines",
+    ),
     ...port("UDP, TCP", dns, "DNS for this host"),
     ...port("UDP, TCP", containerDns, "DNS for containers"),
   ];

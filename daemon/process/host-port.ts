@@ -30,7 +30,7 @@ export function requireLoopback(option: string, address: HostPort, insecure: boo
   if (insecure || isLoopback(address.ip)) return;
   throw new FabricError(
     "DAEMON_INSECURE",
-    `listen on ${option} ${printHostPort(address)}: the connection is plain text and gives full access; use a loopback address, or add --insecure on a trusted network`,
+    `listen on ${option} ${printHostPort(address)}: the connection is plain text and gives full access; use a loopback address, and --https or an agent's --plain-http for other hosts`,
   );
 }
 
@@ -42,4 +42,10 @@ function invalid(option: string, text: string, why: string, cause?: unknown): Fa
 
 export function isWildcard({ ip }: HostPort): boolean {
   return ip === "0.0.0.0" || ip === "::";
+}
+
+/** Returns true if a listener on `outer` also gets the connections to `inner`. */
+export function covers(outer: HostPort, inner: HostPort): boolean {
+  const isWider = outer.ip === "::" || (outer.ip === "0.0.0.0" && !inner.ip.includes(":"));
+  return outer.port === inner.port && (isWider || outer.ip === inner.ip);
 }

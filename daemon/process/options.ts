@@ -140,6 +140,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly nodeMeta: Readonly<Record<string, string>>;
   readonly advertise?: string;
   readonly zone: string;
+  /** A further address for the API in plain text, which serves clients only while the ACLs deny by default. */
+  readonly plainHttp?: HostPort;
   readonly dns: HostPort;
   /** Resolvers for other names; default: those in /etc/resolv.conf. The list may change while the process runs. */
   readonly upstream?: readonly NameServer[];

@@ -7,6 +7,7 @@ const at = (ip: string, port: number) => ({ ip: parseIp(ip), port });
 const facts = {
   options: {
     http: at("127.0.0.1", 8500),
+    plainHttp: at("169.254.1.1", 8510),
     https: { listen: at("::", 8501) },
     dns: at("127.0.0.1", 8600),
     dnsTls: {},
@@ -27,6 +28,7 @@ test.each([
   ["tcp", 8500, "", "Heddle's HTTP API"],
   ["tcp", 8500, "127.0.0.1", "Heddle's HTTP API"],
   ["tcp", 8500, "192.0.2.1", undefined],
+  ["tcp", 8510, "", "Heddle's HTTP API"],
   ["udp", 8500, "", undefined],
   ["tcp", 8501, "192.0.2.1", "Heddle's HTTPS API"],
   ["udp", 8600, "", "Heddle's DNS"],

@@ -46,7 +46,8 @@ export const daemonCodes = [
   "DAEMON_MACHINE_COPIED",
   /**
    * A process would listen without encryption on an address that other machines can reach.
-   * Fix: Use `--https` to serve other hosts. On a network that you trust, add `--insecure`.
+   * Fix: Use `--https` to serve other hosts. On a network that you trust, an agent can use `--plain-http`, which needs
+   * `--acl deny` on the servers. `--insecure` allows any address, but also turns off TLS between agents and servers.
    */
   "DAEMON_INSECURE",
   /**

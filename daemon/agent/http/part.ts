@@ -136,8 +136,22 @@ export const httpPart = agentPart({
         });
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
-    await listenHttp(handlers, options, { names: names().names, sockets, fabric }, teardown);
-    return { api: handlers.tcp, status: () => limitedClientsRows(clock, rights.ofRequest) };
+    const further =
+      options.plainHttp &&
+      new (await import("./plain-http.ts")).PlainHttp(
+        options.plainHttp,
+        rights.ofRequest,
+        clock,
+        server?.api,
+      );
+    await listenHttp(handlers, options, { names: names().names, sockets, fabric, further }, teardown);
+    return {
+      api: handlers.tcp,
+      status: async () => [
+        ...(further ? [await further.status()] : []),
+        ...(await limitedClientsRows(clock, rights.ofRequest)),
+      ],
+    };
   },
   // With the sockets of a server on this host, which has no purge of its own.
   purge: ({ runDir }) => ({

@@ -21,11 +21,11 @@ import { isLoopback } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { noteLimited } from "../../../base/queue/index.ts";
-import { type HostPort, requireLoopback } from "../host-port.ts";
+import { covers, type HostPort, requireLoopback } from "../host-port.ts";
 import { apiSockets, type ServerOptions } from "../options.ts";
 import type { Teardown } from "../teardown.ts";
 import type { FabricIssuer } from "./fabric-issuer.ts";
-import { SharedPorts } from "./shared-ports.ts";
+import { type Listener, SharedPorts } from "./shared-ports.ts";
 import { keepTickShape } from "./tick-shape.ts";
 
 /** These routes act on the token itself. */
@@ -75,6 +75,16 @@ export interface ListenAs {
   /** File names in `runDir`. */
   readonly sockets: readonly string[];
   readonly fabric: FabricIssuer | undefined;
+  readonly further?: FurtherListener | undefined;
+}
+
+/** A second address for plain HTTP, which has its own rules for clients beyond loopback. */
+export interface FurtherListener {
+  readonly address: HostPort;
+  /** Returns the handler that gives each request to one of these two, or refuses it. */
+  guard(local: ApiHandler, remote: ApiHandler): ApiHandler;
+  /** Calls `open` until it succeeds, and resolves after the first attempt. */
+  keepOpening(open: () => Promise<Listener>): Promise<Listener>;
 }
 
 /**
@@ -84,7 +94,7 @@ export interface ListenAs {
 export async function listenHttp(
   { tcp: handle, socket: own, times, onLimited }: ApiHandlers,
   options: ListenOptions,
-  { names, sockets, fabric }: ListenAs,
+  { names, sockets, fabric, further }: ListenAs,
   teardown: Teardown,
 ): Promise<void> {
   const { http, https, httpHosts, runDir, insecure, log } = options;
@@ -114,16 +124,25 @@ export async function listenHttp(
   const hasAgent = sockets.includes(apiSockets.agent);
   const listen = (address: HostPort, open: () => Promise<HttpServer>) =>
     hasAgent ? ports.take(address, open) : ports.borrow(address, open);
-  await listen(http, () =>
+  const openPlain = (address: HostPort, mayBeKept: boolean) =>
     HttpServer.listen({
-      handle: handlerAt(http),
+      handle:
+        address === further?.address
+          ? further.guard(handlerAt(http), handlerAt(address))
+          : handlerAt(address),
       times,
       onLimited,
       limits,
-      listen: { kind: "tcp", host: http.ip, port: http.port },
-      mayBeKept: hasAgent,
-    }),
-  );
+      listen: { kind: "tcp", host: address.ip, port: address.port },
+      mayBeKept,
+    });
+  // Linux does not let 0.0.0.0:8500 listen beside 127.0.0.1:8500.
+  const main = further && covers(further.address, http) ? further.address : http;
+  await listen(main, () => openPlain(main, hasAgent));
+  if (further && main === http) {
+    const listener = await further.keepOpening(() => openPlain(further.address, false));
+    teardown.add("plain HTTP", () => listener.close());
+  }
   if (!https || !certificate) return;
   await listen(https.listen, () =>
     HttpServer.listen({

@@ -1,5 +1,5 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
-import { isIp, parseIp } from "../../../base/addr/index.ts";
+import { type Ip, isIp, joinHostPort, parseIp } from "../../../base/addr/index.ts";
 import { shellOperands, shownName } from "../../../base/text/index.ts";
 import type { Check, Finding } from "../check.ts";
 import { installCommand } from "../packages.ts";
@@ -70,11 +70,12 @@ function portProblem({ ip, port, option }: ListenAddress, { program, pid, addres
   const where = address === "*" ? `port ${port}` : `${address}:${port}`;
   return {
     summary: `${who} has ${where}, which Heddle listens on`,
-    fix: option ? `heddle up ${option} ${suggestion(option, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
+    fix: option ? `heddle up ${option} ${suggestion(option, ip, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
   };
 }
 
-function suggestion(option: string, port: number): string {
+function suggestion(option: string, ip: Ip, port: number): string {
+  if (option === "--plain-http") return joinHostPort(ip, port);
   return option.endsWith("-port") ? `${port}` : `127.0.0.1:${port}`;
 }
 

@@ -1,0 +1,129 @@
+/**
+ * `--plain-http`: the API without TLS for containers and other machines, like Consul's `client_addr`. Loaded only with that option.
+ *
+ * Always holds: a client beyond loopback is served only while the fabric's ACLs deny by default, and never has the agent's own
+ * token. This is decided for each request, because the servers can change their policy while this agent runs.
+ */
+import { unescape as percentDecode } from "node:querystring";
+import {
+  type ApiHandler,
+  type ComponentStatus,
+  changed,
+  pathOf,
+  plainText,
+  type RightsSource,
+  secretOfRequest,
+  statusRow,
+} from "../../../api/index.ts";
+import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { type Clock, Runner, waitInBackground } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
+import { anonymousSecret } from "../../../registry/index.ts";
+import { type HostPort, printHostPort } from "../../process/host-port.ts";
+import type { FurtherListener } from "../../process/http/listen-http.ts";
+import type { Listener } from "../../process/http/shared-ports.ts";
+
+const retryMs = 2000;
+/** An agent may have to ask its server for the policy. */
+const statusWaitMs = 1000;
+const fix = "set `acl: deny` on the servers, or remove plain-http";
+
+export class PlainHttp implements FurtherListener {
+  readonly address: HostPort;
+  readonly #rightsOf: RightsSource;
+  readonly #clock: Clock;
+  #failure: unknown;
+
+  /** @param server the server of this process, whose policy is known already. @throws DAEMON_INSECURE */
+  constructor(
+    address: HostPort,
+    rightsOf: RightsSource,
+    clock: Clock,
+    server?: { readonly acl?: { readonly defaultPolicy: string } },
+  ) {
+    this.address = address;
+    this.#rightsOf = rightsOf;
+    this.#clock = clock;
+    if (server && server.acl?.defaultPolicy !== "deny")
+      throw new FabricError(
+        "DAEMON_INSECURE",
+        `listen on --plain-http ${printHostPort(address)}: without ACLs that deny, every client has full access`,
+        { fix: "add --acl deny, or remove that option" },
+      );
+  }
+
+  guard(local: ApiHandler, remote: ApiHandler): ApiHandler {
+    return async (request) => {
+      if (isLocal(request.remote)) return local(request);
+      if (isBootstrap(request.target))
+        return plainText(403, "Permission denied: run `heddle acl bootstrap` on a server's host");
+      try {
+        if (!(await this.#denies()))
+          return plainText(403, `Permission denied: this address needs ACLs that deny; ${fix}`);
+      } catch (error) {
+        if (!isFabricError(error)) throw error;
+        return plainText(500, `No cluster leader: ${error.message}`);
+      }
+      if (secretOfRequest(request) !== "") return remote(request);
+      return remote(changed(request, { headers: { ...request.headers, "x-consul-token": anonymousSecret } }));
+    };
+  }
+
+  /** The address may appear later, as those of `docker0` and of the containers' gateway do, and the node must not wait for it. */
+  async keepOpening(open: () => Promise<Listener>): Promise<Listener> {
+    let listener: Listener | undefined;
+    const runner = new Runner({
+      action: "listen for plain HTTP",
+      clock: this.#clock,
+      retryMs,
+      hasOwnStatus: true,
+      pass: async () => {
+        listener = await open();
+        this.#failure = undefined;
+      },
+      onFailure: (error) => {
+        this.#failure = error;
+      },
+    });
+    runner.request();
+    await runner.settled();
+    return {
+      async close() {
+        await runner.close();
+        await listener?.close();
+      },
+    };
+  }
+
+  async status(): Promise<ComponentStatus> {
+    const asking = this.#denies().catch(() => undefined);
+    const problems: Problem[] = [];
+    const code = "configuration-ignored";
+    if ((await waitInBackground(this.#clock, statusWaitMs, asking)) === false)
+      problems.push({ code, summary: "clients are refused, because the ACLs do not deny by default", fix });
+    if (this.#failure !== undefined)
+      problems.push({
+        code,
+        summary: `not open: ${messageOf(this.#failure instanceof Error ? this.#failure.cause : this.#failure)}`,
+        fix: "set plain-http to a free port on an address of this host",
+      });
+    return statusRow("plain http", problems, { lead: printHostPort(this.address) });
+  }
+
+  /** Asks for the anonymous token, because an unknown token and a tenant's are denied under every policy. */
+  async #denies(): Promise<boolean> {
+    return (await this.#rightsOf(anonymousSecret)).spec.defaultAccess === "deny";
+  }
+}
+
+/** The bootstrap needs no token, and returns one with all rights. The router accepts several spellings of its path. */
+function isBootstrap(target: string): boolean {
+  return !target.startsWith("/v1/kv/") && percentDecode(pathOf(target)).includes("/v1/acl/bootstrap");
+}
+
+/** A socket for both families shows an IPv4 client in its mapped form. */
+function isLocal(remote = ""): boolean {
+  const address = remote.replace(/^::ffff:(?=\d+\.)/, "");
+  return isIp(address) && isLoopback(parseIp(address));
+}

@@ -38,6 +38,7 @@ export interface ListeningFlags extends ProcessFlags {
   readonly logFormat?: LogFormat;
   readonly http: string;
   readonly consulNamespace?: string;
+  readonly dnsDomain?: readonly string[];
   readonly httpHost?: readonly string[];
   readonly https?: string;
   readonly httpsCert?: string;

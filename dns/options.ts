@@ -1,6 +1,6 @@
 /** Options of the DNS server and their defaults. */
 import { randomBytes } from "node:crypto";
-import { type Cidr, type Ip, isLoopback, parseFqdn } from "../base/addr/index.ts";
+import { type Cidr, fabricDomains, type Ip, isLoopback, parseFqdn } from "../base/addr/index.ts";
 import { type Clock, systemClock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { CatalogReader } from "./catalog/catalog-reader.ts";
@@ -157,9 +157,7 @@ export interface SettledOptions {
 
 /** @throws DNS_INVALID_OPTION, ADDR_INVALID_NAME */
 export function settleOptions(options: DnsServerOptions): SettledOptions {
-  const [first, ...others] = (options.domains ?? ["consul", "heddle"]).map((domain): string =>
-    parseFqdn(domain),
-  );
+  const [first, ...others] = (options.domains ?? fabricDomains()).map((domain): string => parseFqdn(domain));
   const limits = { ...dnsLimitDefaults, ...options.limits };
   const health = { onlyPassing: false, panicThreshold: 0, ...options.health };
   const subset = { instancesMax: 0, node: "", ...options.subset };

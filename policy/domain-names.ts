@@ -6,10 +6,11 @@
  */
 import { isIP } from "node:net";
 import { domainToASCII } from "node:url";
+import { fabricDomains, isInDomain } from "../base/addr/index.ts";
 import type { NetworkPolicy, PolicyRule } from "./network-policy.ts";
 
-/** The default domains of the fabric's DNS (dns/options.ts, dns/known-naming-schemes.ts). */
-const fabricDomains = ["heddle", "consul", "mesos", "skydns.local"];
+/** The default domains of the fabric's DNS (dns/known-naming-schemes.ts). */
+const defaultDomains = [...fabricDomains(), "mesos", "skydns.local"];
 const nameCharsMax = 253;
 const labelSyntax = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/;
 
@@ -36,7 +37,7 @@ export function domainPatternMistake(written: string): string | undefined {
   if (/^\.|\*/.test(text.replace(/^\*\./, "")))
     return "a wildcard is the whole first label, as in *.example.org";
   const name = domainPattern(text).replace(/^\*\./, "");
-  if (fabricDomains.some((domain) => `.${name}`.endsWith(`.${domain}`)))
+  if (defaultDomains.some((domain) => isInDomain(name, domain)))
     return "this is a name of the fabric; select its containers with podSelector";
   const labels = name.split(".");
   // The parser of URLs decodes escapes, stops at a query, and reads `10.1` as an address.

@@ -22,6 +22,7 @@ export {
   subnetCount,
   subnets,
 } from "./cidr.ts";
+export { fabricDomains, isInDomain } from "./fabric-domains.ts";
 export { type Fqdn, fqdnLabels, isHostLabel, parseFqdn, reverseName } from "./fqdn.ts";
 export {
   compareIp,

@@ -22,6 +22,7 @@ import { startAgent, startServer, startUp } from "../../features/index.ts";
 import { withDiskThreads } from "../../store/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
+import { dnsDomainsOption } from "../dns-domains.ts";
 import { invocation } from "../invocation.ts";
 import { clustersOption, nodeClusterOption } from "../kubernetes-options.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
@@ -183,6 +184,7 @@ export async function server(
       http: parseHostPort("--http", now.http),
       ...httpsOption(now),
       ...(now.httpHost && { httpHosts: now.httpHost }),
+      ...dnsDomainsOption(now),
       ...(now.consulNamespace && { consulNamespace: now.consulNamespace }),
       ...grpcOptions(now),
       log,
@@ -348,6 +350,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     http: parseHostPort("--http", flags.http),
     ...httpsOption(flags),
     ...(flags.httpHost && { httpHosts: flags.httpHost }),
+    ...dnsDomainsOption(flags),
     ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
     ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
     dns: parseHostPort("--dns", flags.dns),

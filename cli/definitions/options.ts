@@ -101,6 +101,10 @@ export function listening(command: Command): Command {
       "--consul-namespace <name>",
       "namespace of Consul Enterprise that counts as default, for clients that always send it; every other one is refused",
     )
+    .option(
+      "--dns-domain <domain...>",
+      "further DNS domains with the same names as consul, like Consul's domain and alt_domain; reverse lookups return the first; use the same on all machines",
+    )
     .option("--https <host:port>", "also serve HTTPS on this address, for example 0.0.0.0:8501")
     .option(
       "--https-cert <file>",

@@ -26,6 +26,8 @@ export interface FederationOptions {
   readonly pools: () => Promise<readonly Cidr[]>;
   /** Returns the networks to which this server's host is attached, including loopback. */
   readonly hostNetworks: () => readonly Cidr[];
+  /** The operator's DNS domains. */
+  readonly dnsDomains?: readonly string[] | undefined;
   readonly limits?: Partial<LinkLimits>;
   readonly log: (event: FederationEvent) => void;
 }

@@ -195,6 +195,7 @@ const ofMachines = {
   "conntrack-room": { since: "0.10.0" },
   "local-scripts": { since: "0.10.0", keys: ["enable-local-scripts"] },
   "plain-http": { since: "0.10.0", keys: ["plain-http"] },
+  "dns-domain": { since: "0.10.0", keys: ["dns-domain"] },
 } satisfies Readonly<Record<string, Omit<WayBack, "undo"> & { readonly since: string }>>;
 
 export type NewerFeature = Capability | keyof typeof ofMachines;

@@ -82,6 +82,8 @@ export interface ControlServerOptions {
   readonly limits?: Partial<ControlServerLimits>;
   /** Certificate authority for nodes that connect over TCP. Without it they connect in plain text. */
   readonly trust?: CertificateIssuer;
+  /** The operator's DNS domains, in which the HTTPS certificates of nodes have names too. */
+  readonly dnsDomains?: readonly string[] | undefined;
   /** The Kubernetes clusters whose nodes may join, by name. */
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
   readonly admitServer?: SecureListenerOptions["admitServer"];
@@ -164,7 +166,7 @@ export class ControlServer {
     });
     this.#sessions = this.#sessionContext(log);
     this.#grpc.serve(controlService.session, (stream: SessionStream) => this.#accept(stream));
-    if (options.trust) serveRenewal(this.#grpc, options.trust, registry, log);
+    if (options.trust) serveRenewal(this.#grpc, options.trust, registry, log, options.dnsDomains);
     if (options.isOnlyServer) {
       const { signal } = this.#ending;
       keepReturningNodes({ store, clock, limits, signal }).catch((error: unknown) => {

@@ -2,7 +2,7 @@
  * The names and addresses in an HTTPS certificate: the names that Consul clients expect, and the node's addresses. The
  * authority takes them from the catalog's record of the requesting node, never from its request.
  */
-import { type Ip, isHostLabel } from "../../base/addr/index.ts";
+import { fabricDomains, type Ip, isHostLabel } from "../../base/addr/index.ts";
 
 /** Subject alternative names; the first one is also the subject. */
 export interface ServingNames {
@@ -10,13 +10,18 @@ export interface ServingNames {
   readonly addresses: readonly Ip[];
 }
 
-const domains = ["consul", "heddle"];
 const loopback = ["127.0.0.1", "::1"] as readonly string[] as readonly Ip[];
 /** Containers reach their own node at their gateway. Like loopback, that address never leads to another machine. */
 export const ownNodeAddress = "169.254.1.1" as Ip;
 
 /** Returns the names of a node's agent as in DNS, and its addresses from the catalog. */
-export function namesOfNode(node: string, datacenter: string, addresses: readonly Ip[]): ServingNames {
+export function namesOfNode(
+  node: string,
+  datacenter: string,
+  addresses: readonly Ip[],
+  dnsDomains?: readonly string[],
+): ServingNames {
+  const domains = fabricDomains(dnsDomains);
   const name = node.toLowerCase();
   const ofNode = isHostLabel(name)
     ? [
@@ -35,8 +40,9 @@ export function namesOfServer(
   datacenter: string,
   names: readonly string[],
   addresses: readonly Ip[],
+  dnsDomains?: readonly string[],
 ): ServingNames {
-  const ofServers = domains.map((domain) => `server.${datacenter}.${domain}`);
+  const ofServers = fabricDomains(dnsDomains).map((domain) => `server.${datacenter}.${domain}`);
   return { names: [...ofServers, "localhost", ...names], addresses: [...loopback, ...addresses] };
 }
 

@@ -51,6 +51,8 @@ export interface ProcessOptions {
   readonly https?: HttpsOptions;
   /** Host names accepted by HTTP, in addition to addresses, localhost, the host's and the node's name; `any` accepts all. */
   readonly httpHosts?: readonly string[];
+  /** DNS domains that have the same names as `consul`, in lower case. The first one is used in reverse answers. */
+  readonly dnsDomains?: readonly string[];
   /** The namespace of Consul that counts as `default`. */
   readonly consulNamespace?: string;
   /** Allows HTTP and gRPC in plain text beyond loopback; gRPC then uses plain text on every TCP address. */

@@ -14,6 +14,7 @@ import {
   cidrFamily,
   cidrFirst,
   cidrPrefix,
+  fabricDomains,
   familyBits,
   familyOf,
   hostCidr,
@@ -24,7 +25,7 @@ import {
 } from "../../base/addr/index.ts";
 import { reaches } from "../../base/reach/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
-import { someOf } from "../../base/text/index.ts";
+import { shellWord, someOf } from "../../base/text/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import type { NodeRecord, RegistryReads } from "../../registry/index.ts";
 import { peerLimits } from "./limits.ts";
@@ -47,6 +48,8 @@ export interface PeerFile extends PeerRoute {
   readonly gatewayKey: string;
   /** Absent in a network without IPv4. */
   readonly dns?: Ip;
+  /** The operator's DNS domains. */
+  readonly dnsDomains?: readonly string[];
 }
 
 /** `none` leaves the machine's resolver alone; `resolved` sends it the fabric's domains, and `all` every query. */
@@ -57,6 +60,7 @@ export interface FabricRanges {
   readonly serviceRanges: readonly Cidr[];
   /** By network, the addresses of the services whose instances are all in it. */
   readonly serviceAddresses: ReadonlyMap<string, readonly Ip[]>;
+  readonly dnsDomains?: readonly string[] | undefined;
 }
 
 /**
@@ -162,9 +166,10 @@ export function whyOutdated(issued: PeerRoute, current: PeerRoute): string | und
 
 /** Without `privateKey`, the file has a place for it. Only `resolved` adds a key that the apps refuse. */
 export function printPeerFile(file: PeerFile, dns: PeerDns, privateKey = "YOUR_PRIVATE_KEY"): string {
+  const domains = fabricDomains(file.dnsDomains).map((domain) => shellWord(`~${domain}`));
   const ofDns = {
     none: `# The fabric's name server is ${file.dns}.`,
-    resolved: `PostUp = resolvectl dns %i ${file.dns}; resolvectl domain %i '~consul' '~heddle'`,
+    resolved: `PostUp = resolvectl dns %i ${file.dns}; resolvectl domain %i ${domains.join(" ")}`,
     all: `DNS = ${file.dns}`,
   };
   return [

@@ -34,7 +34,14 @@ export interface PeerFacts {
 export function fileOf(peer: StoredPeer, ranges: FabricRanges): PeerFile {
   const addresses = addressesOf(peer);
   const dns = nameServerOf(addresses, ranges);
-  return { addresses, gatewayKey: peer.gatewayKey, ...peer.issued, ...(dns && { dns }) };
+  const { dnsDomains } = ranges;
+  return {
+    addresses,
+    gatewayKey: peer.gatewayKey,
+    ...peer.issued,
+    ...(dns && { dns }),
+    ...(dnsDomains && { dnsDomains }),
+  };
 }
 
 export function showPeer(peer: StoredPeer, facts: PeerFacts): ShownPeer {

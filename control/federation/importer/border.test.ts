@@ -7,6 +7,7 @@ const ranges = {
   pools: [parseCidr("10.72.0.0/16")],
   hostNetworks: [parseCidr("10.0.1.0/24"), parseCidr("127.0.0.0/8")],
   nodes: [parseIp("10.0.2.5")],
+  dnsDomains: ["sd.example.org"],
 };
 const wan = { address: "192.0.2.9", port: 443 };
 const lan_ipv4 = { address: "10.9.0.1" };
@@ -37,6 +38,8 @@ test.each([
   [{ address: "127.0.0.1" }, "127.0.0.1 is in the local network 127.0.0.0/8"],
   [{ address: "10.0.2.5" }, "10.0.2.5 belongs to a local node"],
   [{ address: "db.service.consul" }, "db.service.consul is a local name"],
+  [{ address: "db.service.heddle" }, "db.service.heddle is a local name"],
+  [{ address: "db.service.SD.example.org." }, "db.service.SD.example.org. is a local name"],
   [{}, "10.0.1.7 is in the local network 10.0.1.0/24"],
 ])("translate() turns %j into %s", (service, expected) => {
   expect(seen(service)).toBe(expected);

@@ -3,7 +3,16 @@
  * IPv6 address. An address that this datacenter also uses is never passed on, because a connection to it would succeed
  * and reach the wrong container. Pure.
  */
-import { type Cidr, cidrContains, cidrOverlaps, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrContains,
+  cidrOverlaps,
+  fabricDomains,
+  type Ip,
+  isInDomain,
+  isIp,
+  parseIp,
+} from "../../../base/addr/index.ts";
 import type { NodeRecord, TaggedAddress } from "../../../registry/index.ts";
 import type { ExportedInstance } from "../link-protocol.ts";
 
@@ -13,20 +22,22 @@ export interface LocalRanges {
   readonly hostNetworks: readonly Cidr[];
   /** Addresses of the fabric's nodes. */
   readonly nodes: readonly Ip[];
+  /** The operator's DNS domains. */
+  readonly dnsDomains?: readonly string[] | undefined;
 }
-
-/** Host names that would resolve to something of this datacenter. */
-const localName = /(^|\.)(localhost|consul)\.?$/i;
 
 export class Border {
   readonly #pools: readonly Cidr[];
   readonly #hostNetworks: readonly Cidr[];
   readonly #nodes: ReadonlySet<Ip>;
+  /** Host names in these would resolve to something of this datacenter. */
+  readonly #domains: readonly string[];
 
   /** @param servers of the other datacenter; a host network that contains one is common to both datacenters */
-  constructor({ pools, hostNetworks, nodes }: LocalRanges, servers: readonly Ip[]) {
+  constructor({ pools, hostNetworks, nodes, dnsDomains }: LocalRanges, servers: readonly Ip[]) {
     const common = hostNetworks.filter((network) => servers.some((ip) => cidrContains(network, ip)));
     this.#pools = pools;
+    this.#domains = ["localhost", ...fabricDomains(dnsDomains)];
     this.#hostNetworks = hostNetworks.filter((network) => !common.includes(network));
     this.#nodes = new Set(nodes.filter((ip) => !common.some((network) => cidrContains(network, ip))));
   }
@@ -37,7 +48,12 @@ export class Border {
 
   /** Returns why the address cannot be used here; undefined if it can. */
   collision(address: string): string | undefined {
-    if (!isIp(address)) return localName.test(address) ? `${address} is a local name` : undefined;
+    if (!isIp(address)) {
+      const name = address.toLowerCase().replace(/\.$/, "");
+      return this.#domains.some((domain) => isInDomain(name, domain))
+        ? `${address} is a local name`
+        : undefined;
+    }
     const ip = parseIp(address);
     const pool = this.#pools.find((range) => cidrContains(range, ip));
     if (pool) return `${ip} is in the local pool ${pool}`;

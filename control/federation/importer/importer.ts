@@ -91,10 +91,16 @@ export class Importer {
   }
 }
 
-async function localRanges({ pools, registry, hostNetworks }: FederationContext): Promise<LocalRanges> {
+async function localRanges({
+  pools,
+  registry,
+  hostNetworks,
+  dnsDomains,
+}: FederationContext): Promise<LocalRanges> {
   return {
     pools: [...(await pools()), ...registry.serviceRanges],
     hostNetworks: hostNetworks(),
+    dnsDomains,
     nodes: registry.nodes().flatMap(({ fabric }) => fabric?.underlay ?? []),
   };
 }

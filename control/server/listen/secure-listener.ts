@@ -237,6 +237,7 @@ export function serveRenewal(
   trust: CertificateIssuer,
   registry: RegistryReads,
   log: (event: TrustEvent) => void,
+  dnsDomains?: readonly string[],
 ): void {
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
   const renew = unary(async ({ node, request }: RenewRequest, { caller: { certified } }) => {
@@ -250,7 +251,7 @@ export function serveRenewal(
     if (certified?.identity.kind !== "node") throw withoutCertificate(node);
     const { name } = certified.identity;
     assertOwnName(registry, name);
-    const names = namesOfNode(name, registry.datacenter, addressesOf(name, registry));
+    const names = namesOfNode(name, registry.datacenter, addressesOf(name, registry), dnsDomains);
     return create(CertificateReplySchema, await trust.issueServing(names, request));
   }, failed);
   const observe = unary(

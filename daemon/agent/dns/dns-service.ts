@@ -55,6 +55,8 @@ export interface DnsServiceOptions {
   readonly servers: () => readonly FabricServer[];
   readonly clock: Clock;
   readonly datacenter: string;
+  /** The domains of Consul's names. Default: those that every fabric has. */
+  readonly domains?: readonly string[];
   readonly listen: HostPort;
   /** Default: the name servers in /etc/resolv.conf. */
   readonly upstream?: readonly NameServer[];
@@ -179,6 +181,7 @@ export class DnsService {
       catalog,
       datacenter,
       clock,
+      ...(this.#options.domains && { domains: this.#options.domains }),
       reversePools: pools,
       neighbours,
       containers: this.#options.containers,

@@ -1,5 +1,5 @@
 /** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
-import type { Ip } from "../../../base/addr/index.ts";
+import { fabricDomains, type Ip } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
@@ -121,6 +121,7 @@ export const dnsPart = agentPart({
         nameCount: () => views.size,
         clock,
         datacenter,
+        domains: fabricDomains(options.dnsDomains),
         node: node.name,
         zone: options.zone,
         answers,

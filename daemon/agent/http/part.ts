@@ -123,7 +123,7 @@ export const httpPart = agentPart({
     };
     const handlers = apiHandlers(api, server?.trust, leave);
     const names = () => {
-      const ofNode = namesOfNode(node.name, datacenter, underlay.addresses);
+      const ofNode = namesOfNode(node.name, datacenter, underlay.addresses, options.dnsDomains);
       return server ? joinNames(ofNode, serverNames(options, server.address.publicIp)) : ofNode;
     };
     const issuer = server

@@ -34,7 +34,7 @@ export function serverIssuer(
 
 /** Returns the names of a server: those that the operator configured, and the addresses at which it is reached. */
 export function serverNames(
-  { datacenter, httpHosts = [], https }: ProcessOptions,
+  { datacenter, httpHosts = [], https, dnsDomains }: ProcessOptions,
   publicIp: Ip | undefined,
 ): ServingNames {
   const names = [hostname(), ...httpHosts.filter((name) => name !== "any")].map((name) => name.toLowerCase());
@@ -44,6 +44,7 @@ export function serverNames(
     datacenter,
     [...new Set(names)],
     [...new Set([...addresses, ...(publicIp ? [publicIp] : [])])],
+    dnsDomains,
   );
 }
 

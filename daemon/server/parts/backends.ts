@@ -54,13 +54,14 @@ export const issuerPart = serverPart({
 export const federationPart = serverPart({
   name: "links",
   needs: { storage: storePart, catalog: registryPart, plan: poolsPart, authority: issuerPart },
-  async open({ clock, log, teardown }, { storage, catalog, plan, authority }) {
+  async open({ options, clock, log, teardown }, { storage, catalog, plan, authority }) {
     const federation = await Federation.open({
       store: storage.store,
       registry: catalog.registry,
       issuer: authority.issuer,
       clock,
       hostNetworks,
+      dnsDomains: options.dnsDomains,
       pools: async () => (await plan.pools.networks()).flatMap(({ pools }) => pools.map(({ cidr }) => cidr)),
       log: (event) => logControl(log, event),
     });

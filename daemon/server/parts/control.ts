@@ -105,6 +105,7 @@ export const controlPart = serverPart({
         parts.hooks.find(({ answerMember }) => answerMember)?.answerMember?.(json, source),
       onEphemeralRefused: (node) => shutOut.noteRefusal(node),
       isOnlyServer: !shared,
+      dnsDomains: options.dnsDomains,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),
       // The agent of this machine comes and goes with the server.

@@ -37,6 +37,7 @@ export interface DirectoryOptions {
   readonly clock: Clock;
   readonly registry: Pick<RegistryReads, "node" | "nodes" | "hasInstance"> &
     Parameters<typeof fabricRanges>[1];
+  readonly dnsDomains?: readonly string[] | undefined;
   readonly networks: () => Promise<readonly NetworkRecord[]>;
   /** Returns the answer of each agent, or the reason why there is none. */
   readonly ask: (
@@ -313,7 +314,8 @@ export class PeerDirectory {
   }
 
   async #ranges(): Promise<FabricRanges> {
-    return fabricRanges(await this.#options.networks(), this.#options.registry);
+    const { networks, registry, dnsDomains } = this.#options;
+    return { ...fabricRanges(await networks(), registry), dnsDomains };
   }
 
   #inTurn<T>({ name, via }: PeerSpec, task: () => Promise<T>): Promise<T> {

@@ -24,7 +24,7 @@ export const peersPart = serverPart({
   name: "peers",
   needs: { storage: storePart, api: backendsPart, questions: questionsPart },
   async open(
-    { clock, teardown, parts },
+    { options, clock, teardown, parts },
     { storage: { store }, api: { registry, writer, fabric }, questions },
   ) {
     const gateways = await PrefixMirror.open(store, wireguardPeerKeys.gateways, clock);
@@ -37,6 +37,7 @@ export const peersPart = serverPart({
             store,
             clock,
             registry,
+            dnsDomains: options.dnsDomains,
             networks: () => fabric.networks(),
             ask: (nodes, json) => questions.ask(nodes, json),
             setOf: async (name) => parts.hooks.find((hooks) => hooks.setOfPeer)?.setOfPeer?.(name),

@@ -41,6 +41,7 @@ const peer = wireguardPeerSpec
         allowed: z.array(z.string()),
         routes,
         dns: z.string().exactOptional(),
+        dnsDomains: z.array(z.string()).exactOptional().describe("The domains of `--dns-domain`."),
       })
       .describe("The settings of the file that was last issued."),
     state: z

@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { dnsDomainsOption } from "./dns-domains.ts";
+
+test("dnsDomainsOption() takes Consul's domain and alt_domain as they are written there", () => {
+  const dnsDomain = ["Corp.Example.", "consul", "sd.home.arpa"];
+  expect(dnsDomainsOption({ dnsDomain }).dnsDomains).toEqual(["corp.example", "consul", "sd.home.arpa"]);
+});
+
+test.each(["", ".", "a..b", "a b", "*.example", "service.consul", "dc1.heddle", "arpa", "10.in-addr.arpa"])(
+  "dnsDomainsOption() refuses %j",
+  (domain) => expect(() => dnsDomainsOption({ dnsDomain: [domain] })).toThrow("read --dns-domain"),
+);

@@ -49,8 +49,10 @@ export interface NodeRecord {
   readonly name: string;
   /** UUID; "" only for a node that a transaction created without one. */
   readonly id: string;
-  /** `unknownAddress` if the node was registered without one. */
+  /** `unknownAddress` if the node was registered without one, or with a host name. */
   readonly address: Ip;
+  /** The address of a node outside the fabric, such as a hosted database, if that is a name. Heddle never resolves it. */
+  readonly hostName?: string;
   readonly datacenter: string;
   readonly meta: Readonly<Record<string, string>>;
   readonly taggedAddresses: Readonly<Record<string, string>>;
@@ -60,9 +62,9 @@ export interface NodeRecord {
 /** Placeholder for a node without an address, because earlier releases only read records that have one. */
 export const unknownAddress = "0.0.0.0";
 
-/** Returns the node's address for clients; "" if it has none. */
-export function addressOfNode({ address }: Pick<NodeRecord, "address">): Ip | "" {
-  return address === unknownAddress ? "" : address;
+/** Returns the node's address for clients, which may be a host name; "" if it has none. */
+export function addressOfNode({ address, hostName = "" }: Pick<NodeRecord, "address" | "hostName">): string {
+  return address === unknownAddress ? hostName : address;
 }
 
 export interface Locality {

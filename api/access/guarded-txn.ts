@@ -142,11 +142,12 @@ function isPut({ verb }: CatalogOperation): boolean {
 
 /** Registering a service below an existing, unchanged node requires no right over the node. */
 function isUnchanged(existing: NodeRecord | undefined, record: NodeRecord): boolean {
-  const shown = ({ name, id, address, datacenter, meta, taggedAddresses }: NodeRecord) =>
+  const shown = ({ name, id, address, hostName, datacenter, meta, taggedAddresses }: NodeRecord) =>
     JSON.stringify([
       canonicalNodeName(name),
       id,
       address,
+      hostName,
       datacenter,
       Object.entries(meta).sort(),
       Object.entries(taggedAddresses).sort(),

@@ -1,6 +1,8 @@
 /** Nodes without an agent, registered and deregistered directly in the catalog, as by consul-esm and scripts. */
 import { describe, expect, test } from "vitest";
+import { type NodeRecord, Rights } from "../../registry/index.ts";
 import { type Api, startApi, until } from "../../test/fixtures/api.ts";
+import { guardedWrites } from "../access/guarded-writes.ts";
 
 async function put(api: Api, path: string, body: unknown) {
   const { status, body: bytes } = await api.client.exchange(
@@ -121,4 +123,39 @@ test("Consul's npm client registers and deregisters", async () => {
   expect(await consul.catalog.node.services("ext")).toMatchObject({ Node: { Node: "ext" } });
   await consul.catalog.deregister({ node: "ext" });
   expect(await consul.catalog.node.list()).toHaveLength(1);
+});
+
+describe("a host name as the address of a node", () => {
+  const rds = { ...google, Address: "db.example.org" };
+
+  test("is returned as it was written, until an IP address replaces it", async () => {
+    const api = await startApi();
+    for (const Address of [rds.Address, "192.0.2.7"]) {
+      expect(await put(api, "register", { ...rds, Address })).toEqual([200, "true"]);
+      expect(await get(api, "catalog/service/search")).toMatchObject([{ Address, ServiceAddress: "" }]);
+      expect(await get(api, "health/service/search")).toMatchObject([{ Node: { Address } }]);
+    }
+  });
+
+  test("cannot be changed with the right to a service alone", async () => {
+    const api = await startApi();
+    const { registry, writer } = api;
+    await put(api, "register", rds);
+    const rules = [{ resource: "service", match: "exact", name: "search", access: "write" }] as const;
+    const writes = guardedWrites(
+      writer,
+      registry,
+      new Rights({ accessor: "a", defaultAccess: "deny", rules }),
+    );
+    const node = registry.node("ext") as NodeRecord;
+    const set = (hostName: string) =>
+      writes.txn([{ kind: "node", verb: "set", index: 0, record: { ...node, hostName } }]);
+    expect((await set(rds.Address)).errors).toEqual([]);
+    await expect(set("other.example.org")).rejects.toThrow("Permission denied");
+  });
+
+  test.each(["db example", "10.0.0.256", "db..example"])("is refused if it is %j", async (Address) => {
+    const [status, text] = await put(await startApi(), "register", { ...rds, Address });
+    expect([status, text]).toEqual([400, expect.stringContaining("neither an IP address nor a host name")]);
+  });
 });

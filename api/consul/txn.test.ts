@@ -205,7 +205,7 @@ describe("limits", () => {
     [[{ Node: { Verb: "lock" } }], /^unknown Node verb "lock"/],
     [[kv("set", "")], /key/],
     [[kv("cas", "k", { Index: -1 })], /^Request decode failed/],
-    [[{ Node: { Verb: "set", Node: { Node: "x", Address: "example.com" } } }], /example.com/],
+    [[{ Node: { Verb: "set", Node: { Node: "x", Address: "example..com" } } }], /example\.\.com/],
   ])("%j is 400", async (operations, text) => {
     const answer = await txn(await startApi(), operations);
     expect(answer.status).toBe(400);

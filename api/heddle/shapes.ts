@@ -125,11 +125,12 @@ export function kvOf({ key, value, flags, lockIndex, session, ttlMs, ...entry }:
   };
 }
 
-export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: boolean): FabricNode {
+export function nodeOf(node: NodeEntry, alive: boolean): FabricNode {
+  const { name, id, meta, fabric } = node;
   return {
     name,
     id,
-    address: addressOfNode({ address }),
+    address: addressOfNode(node),
     alive,
     ...(fabric?.isEphemeral && { ephemeral: true }),
     ...(fabric?.tenant && { tenant: fabric.tenant }),

@@ -174,6 +174,11 @@ const features = {
       !!(narrowedTokens.length || logins?.roles.length || logins?.rules.length),
     isServerOnly: true,
   },
+  "node-host-names": {
+    title: "host names as addresses of nodes",
+    since: "0.10.0",
+    isUsed: (use) => use.nodes?.some(({ hostName }) => hostName !== undefined),
+  },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 

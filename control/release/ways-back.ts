@@ -141,6 +141,13 @@ const ofCapabilities = {
       ...(logins?.roles ?? []).map((name) => command("acl role rm", name)),
     ],
   },
+  /** An earlier release would return the node and its services without an address. */
+  "node-host-names": {
+    undo: (use, feature) =>
+      users(use, "nodes", feature).map(
+        ({ name }) => `a PUT of /v1/catalog/deregister for node ${name}, or register it with an IP address`,
+      ),
+  },
 } satisfies Readonly<Record<Capability, WayBack>>;
 
 /** The features that concern one machine, so that no other one needs to know them. */

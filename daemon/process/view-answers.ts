@@ -16,9 +16,17 @@ export type ViewItems = ReadonlyMap<string, unknown>;
 export function nodeOf(items: ViewItems): NodeAnswer | undefined {
   const item = items.get("node") as NodeViewItem | undefined;
   if (!item) return undefined;
-  const { name, meta, fabric } = item.node;
+  const { name, hostName, meta, fabric } = item.node;
   const owner = fabric?.tenant && { tenant: fabric.tenant };
-  return { name, up: isUp(item), addresses: addressesOf(item.node), meta, ...placeOf(item), ...owner };
+  return {
+    name,
+    up: isUp(item),
+    addresses: addressesOf(item.node),
+    hostName,
+    meta,
+    ...placeOf(item),
+    ...owner,
+  };
 }
 
 /** @param unreachableAt returns the addresses of a node that do not work from here */
@@ -40,13 +48,14 @@ export function instanceOf({ node, service, checks, coordinate }: ServiceViewIte
   const failing = checks.flatMap(({ id, name, status }) =>
     status === "passing" ? [] : [{ id, name, status }],
   );
+  const address = service.address || node.hostName;
   const further = furtherAddresses(service);
   return {
     node: node.name,
     id: service.id,
     nodeUp: isUpAndSynced({ checks }),
     nodeAddresses: addressesOf(node),
-    ...(service.address !== "" && { address: service.address }),
+    ...(address && { address }),
     lanAddresses: lanAddressesOf(service),
     ...(further.length > 0 && { furtherAddresses: further }),
     port: service.port,

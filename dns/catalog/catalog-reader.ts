@@ -125,6 +125,8 @@ export interface NodeAnswer {
   readonly tenant?: string;
   readonly up: boolean;
   readonly addresses: readonly Ip[];
+  /** Set instead of addresses for a node outside the fabric. It becomes a CNAME. */
+  readonly hostName?: string | undefined;
   readonly meta: Readonly<Record<string, string>>;
   readonly zone?: string;
   readonly coordinate?: Coordinate;

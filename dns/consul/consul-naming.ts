@@ -1,7 +1,14 @@
 /** Answers for Consul's names from the catalog (consul-name.ts). */
 import { changeKey, type NodeAnswer, remoteChange } from "../catalog/catalog-reader.ts";
 import type { NameMeaning, NamingQuestion, NamingScheme } from "../naming/naming-scheme.ts";
-import { addressAnswers, addressRecord, nsRecord, record, textStrings } from "../naming/records.ts";
+import {
+  addressAnswers,
+  addressRecord,
+  isAddressType,
+  nsRecord,
+  record,
+  textStrings,
+} from "../naming/records.ts";
 import { aged, answer, found, negative, type Resolution } from "../naming/resolution.ts";
 import { serviceTtl } from "../naming/service-records.ts";
 import type { DnsRecord } from "../wire/message.ts";
@@ -79,7 +86,7 @@ export class ConsulNaming implements NamingScheme {
       return nodeAnswers(request, await catalog.node(name.name, datacenter), sourcesOf(name));
     const { found: node, staleSinceMs } = await catalog.federation.node(name.name, datacenter);
     return aged(
-      nodeAnswers(request, node, [changeKey(remoteChange(datacenter, "node", name.name))]),
+      await nodeAnswers(request, node, [changeKey(remoteChange(datacenter, "node", name.name))]),
       staleSinceMs,
     );
   }
@@ -122,11 +129,17 @@ export class ConsulNaming implements NamingScheme {
 }
 
 function nodeAnswers(
-  { question, soa, ttl }: NamingQuestion,
+  { question, soa, ttl, follow }: NamingQuestion,
   node: NodeAnswer | undefined,
   dependsOn: readonly string[],
-): Resolution {
+): Resolution | Promise<Resolution> {
   if (!node?.up) return negative(rcodes.NXDOMAIN, soa, dependsOn);
+  const target = node.hostName?.replace(/\.$/, "");
+  if (target !== undefined) {
+    const alias = [record(question.name, ttl.nodeSeconds, { kind: "CNAME", target })];
+    if (isAddressType(question.type)) return follow(target, alias, dependsOn);
+    if (question.type === typeNumbers.CNAME) return answer(alias, soa, dependsOn);
+  }
   const answers =
     question.type === typeNumbers.TXT
       ? metadataRecords(question.name, ttl.nodeSeconds, node.meta)

@@ -39,6 +39,27 @@ test("hosts and containers get answers in the domain of their question, and reve
   expect(cluster.dig(h1, "-x", h2.address)).toContain("h2.node.dc1.sd.example.org.");
 });
 
+test("an external node with a host name is an alias, and so are its services without an address", async () => {
+  const register = (Node: string, Address: string, Service: object) =>
+    cluster.http(h2, "PUT", "/v1/catalog/register", { Node, Address, Service: { Port: 5432, ...Service } });
+  await register("rds", "db.example.net", { Service: "orders" });
+  await register("rds", "db.example.net", { Service: "own", Address: "192.0.2.5" });
+  await register("inner", "h2.node.consul.", { Service: "inner" });
+  await allApplied(h1);
+  const ask = (name: string, type = "A") => cluster.dig(h1, `${name}.consul`, type, "+norecurse");
+  for (const type of ["A", "AAAA", "CNAME"])
+    for (const name of ["rds.node", "orders.service"]) expect(ask(name, type)).toEqual(["db.example.net."]);
+  expect(ask("orders.service", "SRV")).toEqual(["1 1 5432 db.example.net."]);
+  expect(ask("own.service")).toEqual(["192.0.2.5"]);
+  for (const name of ["inner.node", "inner.service"])
+    expect(ask(name)).toEqual([h2.address, "h2.node.consul."]);
+  expect(h1.run(h1.heddle("node", "show", "rds"))).toContain("db.example.net");
+
+  await register("rds", "db2.example.net", { Service: "orders" });
+  await allApplied(h1);
+  for (const name of ["rds.node", "orders.service"]) expect(ask(name)).toEqual(["db2.example.net."]);
+});
+
 test("the certificates of an agent and of a server have names in these domains", async () => {
   const authority = join(h1.dataDir, "ca.pem");
   writeFileSync(authority, h1.run(h1.heddle("ca", "show")));

@@ -42,6 +42,11 @@ function service(key: string): Switch {
   };
 }
 
+function putCatalog(fabric: MixedFabric, route: string, body: object): void {
+  const url = `127.0.0.1:8500/v1/catalog/${route}`;
+  fabric.host("h2").run(["curl", "-sS", "--fail-with-body", "-XPUT", "-d", JSON.stringify(body), url]);
+}
+
 /** A new row of control/release/ways-back.ts with steps does not compile without its switch. */
 const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, Switch>> = {
   policies: policy("plain", {}),
@@ -100,6 +105,7 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
     fabric.heddle("s1", "acl", "policy", "create", "--name", "reader", "--rules", 'operator = "read"');
     run("acl token create --templated-policy builtin/tenant:audit --policy reader")(fabric);
   },
+  "node-host-names": (fabric) => putCatalog(fabric, "register", { Node: "rds", Address: "db.example.org" }),
 };
 
 /** The features that are on, each with the result of its switch. */
@@ -122,6 +128,7 @@ export async function takeWayBack(
   features: Features,
 ): Promise<void> {
   const named = new Map<string, unknown>();
+  const nodes = new Set<string>();
   for (const name of ["h2", "s1"] as const) {
     // No agent knows the list of relays, or the tokens.
     const isOfServers = (feature: string) => feature === "relay-list" || feature === "narrowed-tokens";
@@ -133,11 +140,13 @@ export async function takeWayBack(
     const { status, stderr } = fabric.tryHeddle(name, "down", ...options);
     expect(status, stderr).not.toBe(0);
     for (const feature of expected) expect(stderr).toContain(featureOf(feature).title);
+    for (const [, node = ""] of stderr.matchAll(/deregister for node (\w+)/g)) nodes.add(node);
     for (const [, command = ""] of stderr.matchAll(/`heddle ([^`]+)`/g)) {
       const owner = expected.find((each) => undo[each]?.some((step) => step.includes(command)));
       named.set(command, owner && features.get(owner));
     }
   }
+  for (const Node of nodes) putCatalog(fabric, "deregister", { Node });
   for (const [command, operand] of named) {
     const words = command.split(" ").map((word) => (/^(?:ID|NAME)$/.test(word) ? String(operand) : word));
     const confirmation = command.startsWith("tenant rm") ? ["--yes"] : [];

@@ -433,6 +433,19 @@ describe("a feature that a host lacks", () => {
   });
 });
 
+test("a host name as the address of a node is refused until the last agent of 0.9.0 is upgraded", async () => {
+  fabric = new MixedFabric(previous);
+  await fabric.startServers();
+  await fabric.start("h1");
+  await fabric.install("s1", current);
+  const body = JSON.stringify({ Node: "rds", Address: "db.example.org" });
+  const register = () =>
+    fabric.host("h1").run(["curl", "-s", "-XPUT", "-d", body, "127.0.0.1:8500/v1/catalog/register"]);
+  await expect.poll(register, commandPoll).toMatch(/h1.* lacks host names as addresses of nodes/);
+  await fabric.install("h1", current);
+  await expect.poll(register, commandPoll).toBe("true");
+});
+
 test("no restricted token of a tenant is stronger at an agent or a server of 0.9.0", async () => {
   fabric = new MixedFabric(previous);
   onTestFailed(() => void process.stderr.write(fabric.logs()));

@@ -21,7 +21,7 @@ import { externalProbeType, readExternalProbe } from "./external-probe-body.ts";
 import { asksForSidecar } from "./mesh-body.ts";
 import { readService, readStatus } from "./service-body.ts";
 
-/** Keeps the node's current id if the body has none. @throws API_BAD_REQUEST, REGISTRY_INVALID, ADDR_INVALID_IP */
+/** Keeps the node's current id if the body has none. @throws API_BAD_REQUEST, REGISTRY_INVALID */
 export function readNode(
   body: BodyFields,
   registry: ContentReads,

@@ -100,9 +100,9 @@ export class ExportedCatalog {
 }
 
 function exportOf({ node, service, checks }: ServiceInstance): ExportedInstance {
-  const { name, id, address, datacenter, meta, taggedAddresses } = node;
+  const { name, id, address, hostName, datacenter, meta, taggedAddresses } = node;
   return {
-    node: { name, id, address, datacenter, meta, taggedAddresses },
+    node: { name, id, address, ...(hostName && { hostName }), datacenter, meta, taggedAddresses },
     service: withoutIndexes(service),
     checks: checks.map(({ externalProbe: _, changedAtMs: _time, ...check }) => ({
       ...withoutIndexes(check),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
-import { nodeSchema, serviceSchema } from "../../../registry/index.ts";
+import { addressOfNode, nodeSchema, serviceSchema } from "../../../registry/index.ts";
 import { Border } from "./border.ts";
 
 const ranges = {
@@ -22,7 +22,7 @@ function seen(service: object, node: object = {}, server = "192.0.2.1"): string 
   });
   if (typeof found === "string") return found;
   const { address, port, taggedAddresses } = found.service;
-  return [address || found.node.address, port, ...Object.keys(taggedAddresses)].join(" ");
+  return [address || addressOfNode(found.node), port, ...Object.keys(taggedAddresses)].join(" ");
 }
 
 test.each([
@@ -51,4 +51,11 @@ test("translate() uses the wan address of the node for an instance without an ad
 
 test("translate() keeps addresses of a network that both datacenters are attached to", () => {
   expect(seen({}, {}, "10.0.1.2")).toBe("10.0.1.7 80");
+});
+
+test("translate() treats the host name of a node as the address of its instances", () => {
+  const named = (hostName: string, more = {}) => seen({}, { address: "0.0.0.0", hostName, ...more });
+  expect(named("db.example.org")).toBe("db.example.org 80");
+  expect(named("db.service.consul")).toBe("db.service.consul is a local name");
+  expect(named("db.example.org", { taggedAddresses: { wan: "192.0.2.7" } })).toBe("192.0.2.7 80");
 });

@@ -66,7 +66,8 @@ export class Border {
   translate({ node, service, checks }: ExportedInstance): ExportedInstance | string {
     const translated = this.#node(node);
     const { wan, wan_ipv4, wan_ipv6, lan_ipv6 } = service.taggedAddresses;
-    const own = { address: service.address || translated.address, port: service.port };
+    const ofNode = translated.address === node.address ? (node.hostName ?? node.address) : translated.address;
+    const own = { address: service.address || ofNode, port: service.port };
     const isUsable = (place: TaggedAddress | undefined) => this.#isUsable(place?.address);
     const chosen = [wan, wan_ipv4, wan_ipv6, own, lan_ipv6].find(isUsable);
     if (!chosen) return this.collision(own.address) ?? "it has no address";
@@ -87,14 +88,16 @@ export class Border {
   }
 
   /** A node without a usable address keeps its own, because Consul's format requires one. */
-  #node(node: NodeRecord): NodeRecord {
+  #node({ hostName, ...node }: NodeRecord): NodeRecord {
     const usable = Object.entries(node.taggedAddresses).filter(([, address]) => this.#isUsable(address));
     const taggedAddresses = Object.fromEntries(usable);
     const { wan, wan_ipv4, wan_ipv6, lan_ipv6 } = taggedAddresses;
     const address = [wan, wan_ipv4, node.address, wan_ipv6, lan_ipv6].find(
       (each = "") => isIp(each) && this.#isUsable(each),
     );
-    return { ...node, address: parseIp(address ?? node.address), taggedAddresses };
+    const chosen = parseIp(address ?? node.address);
+    const keepsName = hostName !== undefined && chosen === node.address && this.#isUsable(hostName);
+    return { ...node, address: chosen, ...(keepsName && { hostName }), taggedAddresses };
   }
 
   #isUsable(address = ""): boolean {

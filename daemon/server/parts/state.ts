@@ -8,6 +8,7 @@ import { isEphemeral } from "../../../control/index.ts";
 import { ipamKeys, PoolAuthority } from "../../../ipam/index.ts";
 import {
   liveKey,
+  type NodeRecord,
   networksPrefix,
   Registry,
   RegistryWriter,
@@ -20,6 +21,7 @@ import { datacenterFault } from "../../process/datacenter-name.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
 import { nodeContact } from "../node-contact.ts";
+import { assertFabricOffers } from "../releases.ts";
 import { replicationPart } from "../replication/part.ts";
 import { NodeReports } from "../reports/node-reports.ts";
 import { addressPart } from "../server-address.ts";
@@ -82,10 +84,19 @@ export const registryPart = serverPart({
     const checkLog = new CheckLog(log, clock);
     teardown.add("log of checks", () => checkLog.close());
     const onCheckWritten = checkLog.note.bind(checkLog);
+    const assertNodeOffered = (node: NodeRecord) =>
+      assertFabricOffers(registry, `register node "${node.name}"`, { nodes: [node] });
     return {
       value: {
         registry,
-        writer: new RegistryWriter({ store, registry, clock, onCheckWritten, ...limits?.registry }),
+        writer: new RegistryWriter({
+          store,
+          registry,
+          clock,
+          onCheckWritten,
+          assertNodeOffered,
+          ...limits?.registry,
+        }),
       },
       status: (reason) => {
         const { nodes, checks, keys, damaged, waiters } = registry.status();

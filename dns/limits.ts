@@ -2,6 +2,8 @@
 export const dnsLimitDefaults = {
   /** Largest UDP reply with EDNS; 1232 passes every path without fragments (dnsflagday.net/2020). */
   udpBytesMax: 1232,
+  /** The same at a loopback address of the agent, where nothing is fragmented. HAProxy does not retry over TCP, and accepts that much. */
+  loopbackUdpBytesMax: 8192,
   /** Concurrent UDP queries per address, apart from cached responses; more are dropped. */
   udpInflightMax: 1024,
   /** Receive buffer of a UDP socket. */

@@ -202,7 +202,8 @@ export const settableLimits: readonly SettableLimit[] = [
     max: 4 * kib,
     roles: ["agent"],
     targets: ["dns.udpBytesMax"],
-    meaning: "UDP reply with EDNS. Lower it if an interface has an MTU below 1280.",
+    meaning:
+      "UDP reply with EDNS. If it is not set, a loopback address sends up to 8KiB. Lower it if an interface has an MTU below 1280.",
   },
   {
     key: "dns-tcp-connections",

@@ -100,3 +100,20 @@ test("1 → 20 → 3 instances without one failed request", async () => {
   expect(failures).toEqual([]);
   expect(requests).toBeGreaterThan(300);
 });
+
+test.each([
+  ["UDP", "", 8081],
+  ["TCP", "tcp@", 8082],
+])("a template gets all of 40 instances over %s", async (_, transport, port) => {
+  for (let n = 1; n <= 40; n++)
+    await node.register({ ID: `many-${n}`, Name: "many", Address: `127.0.2.${n}`, Port: 80 });
+  const address = `127.0.0.1:${port}`;
+  const text = configuration
+    .replace(frontend, address)
+    .replace("nameserver node ", `nameserver node ${transport}`)
+    .replace("20 _web.", "50 _many.");
+  const haproxy = node.run(["haproxy", "-db", "-f", node.path(`haproxy-${port}.cfg`, text)]);
+  await node.until("HAProxy to have 40 servers", haproxy, async () => {
+    return (await (await fetch(`http://${address}/servers`)).text()) === "40";
+  });
+});

@@ -17,6 +17,7 @@ import {
   type ContainerDirectory,
   type DnsServer,
   type DnsStats,
+  dnsLimitDefaults,
   dnsServer,
   type ExplainQuestion,
   type Explanation,
@@ -192,7 +193,10 @@ export class DnsService {
       servers,
       subset: { instancesMax: answers.subsetMax, node, zone: this.#options.zone },
       unlimited: () => [hostCidr(gateway4), ...pools(), ...(guests?.subnets() ?? [])],
-      limits: this.#options.limits ?? {},
+      limits: {
+        ...(isLoopback(listen.ip) && { udpBytesMax: dnsLimitDefaults.loopbackUdpBytesMax }),
+        ...this.#options.limits,
+      },
       ...(dnsTls && { tls: dnsTls }),
       forward: {
         // A container in the host's network sends from the address that it asks.

@@ -134,7 +134,7 @@ export interface RegistryWrites {
   /** Ends the session and releases its keys. Does nothing if it does not exist. */
   endSession(id: string): Promise<void>;
   /** Returns the id. @throws REGISTRY_INVALID when another query has the name, REGISTRY_LIMIT */
-  createQuery(query: Omit<QueryRecord, "id">): Promise<string>;
+  createQuery(query: Omit<QueryRecord, "id">, wishedId?: string): Promise<string>;
   /** @throws REGISTRY_QUERY_NOT_FOUND, REGISTRY_INVALID */
   updateQuery(id: string, query: Omit<QueryRecord, "id">): Promise<void>;
   /** @throws REGISTRY_INVALID, REGISTRY_LIMIT, REGISTRY_NODE_NOT_FOUND */

@@ -100,10 +100,12 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       assertSession(id);
       return writer.endSession(id);
     },
-    createQuery: (query) =>
+    createQuery: (query, wishedId) =>
       writer.withinQuotas({ tenant: rights.tenant, queries: 1 }, async () => {
         assertQuery(query, true);
-        return writer.createQuery(query);
+        // Clients may still ask for the ID of a deleted query, and an ID needs no right to a name.
+        const mayChoose = rights.tenant === undefined && rights.allows("operator", "", "write");
+        return writer.createQuery(query, mayChoose ? wishedId : undefined);
       }),
     async updateQuery(id, query) {
       assertQuery(registry.query(id));

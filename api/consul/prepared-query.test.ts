@@ -1,6 +1,8 @@
 /** Prepared queries over HTTP. */
 import { describe, expect, test } from "vitest";
+import { type QueryRecord, Rights } from "../../registry/index.ts";
 import { type Api, call, startApi, until } from "../../test/fixtures/api.ts";
+import { guardedWrites } from "../access/guarded-writes.ts";
 
 async function create(api: Api, Service: object, more: object = {}): Promise<string> {
   const { status, text } = await call(api, "POST /v1/query", {
@@ -301,5 +303,54 @@ describe("definitions", () => {
     // The client's types lack this method.
     await (consul.query as unknown as { destroy(id: string): Promise<void> }).destroy(ID);
     expect(await consul.query.list()).toEqual([]);
+  });
+});
+
+describe("a query that comes from Consul", () => {
+  const ID = "8f246b77-f3e1-ff88-5b48-8ec93abf3e05";
+  const Service = { Service: "web" };
+
+  test("keeps its ID", async () => {
+    const api = await withServices();
+    const { text, headers } = await call(api, "POST /v1/query", { ID, Token: "", Service });
+    expect([JSON.parse(text), headers["x-heddle-warning"]]).toEqual([{ ID }, undefined]);
+    expect(await execute(api, ID)).toEqual(["p", "w"]);
+  });
+
+  test.each([
+    ["no UUID", "q1", {}],
+    ["the ID of another query", ID, { ID }],
+    ["the name of another query", ID, { Name: ID }],
+  ])("gets a new ID and a warning if its own is %s", async (_, wished, other) => {
+    const api = await startApi();
+    await create(api, { Service: "db" }, other);
+    const { text, headers } = await call(api, "POST /v1/query", { ID: wished, Service });
+    expect(JSON.parse(text).ID).not.toBe(wished);
+    expect(headers["x-heddle-warning"]).toContain("has a new ID");
+    expect(api.registry.queries()).toHaveLength(2);
+  });
+
+  test("keeps its ID only with the operator's right", async () => {
+    const api = await startApi();
+    const query = api.registry.query(await create(api, {})) as QueryRecord;
+    const idWith = (resource: "query" | "operator") => {
+      const rules = [{ resource, match: "exact", name: "", access: "write" }] as const;
+      const rights = new Rights({ accessor: "a", defaultAccess: "deny", rules });
+      return guardedWrites(api.writer, api.registry, rights).createQuery(query, ID);
+    };
+    expect(await idWith("query")).not.toBe(ID);
+    expect(await idWith("operator")).toBe(ID);
+  });
+
+  test("loses its token with a warning that does not show it", async () => {
+    const api = await startApi();
+    for (const line of ["POST /v1/query", `PUT /v1/query/${ID}`]) {
+      const { status, headers } = await call(api, line, { ID, Token: "s3cret", Service });
+      expect([status, headers["x-heddle-warning"]]).toEqual([
+        200,
+        expect.stringContaining("without its Token"),
+      ]);
+      expect(JSON.stringify(headers)).not.toContain("s3cret");
+    }
   });
 });

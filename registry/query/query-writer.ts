@@ -22,9 +22,10 @@ export class QueryWriter {
     this.#newId = newId;
   }
 
+  /** The query gets a new ID instead of `wished` if that is the ID or the name of another query. */
   async create(
     spec: Omit<QueryRecord, "id">,
-    id = this.#newId(),
+    wished?: string,
   ): Promise<{ readonly id: string; readonly revision: number }> {
     if (this.#registry.queries().length >= queriesMax) {
       throw new FabricError(
@@ -33,7 +34,14 @@ export class QueryWriter {
         { details: { limit: "queriesMax", max: queriesMax } },
       );
     }
-    return { id, revision: await this.#write(id, { ...spec, id }) };
+    const isFree =
+      wished !== undefined && !this.#registry.query(wished) && !this.#registry.queryNamed(wished);
+    const id = isFree ? wished : this.#newId();
+    const whenPresent = () => {
+      // Another client has taken the ID meanwhile.
+      if (isFree) throw new FabricError("REGISTRY_INVALID", `create prepared query ${id}: the ID is in use`);
+    };
+    return { id, revision: await this.#write(id, { ...spec, id }, undefined, whenPresent) };
   }
 
   /** @throws REGISTRY_QUERY_NOT_FOUND */
@@ -48,12 +56,18 @@ export class QueryWriter {
     return this.#write(id, undefined, () => undefined);
   }
 
-  async #write(id: string, record: QueryRecord | undefined, whenAbsent?: () => void): Promise<number> {
+  async #write(
+    id: string,
+    record: QueryRecord | undefined,
+    whenAbsent?: () => void,
+    whenPresent?: () => void,
+  ): Promise<number> {
     if (record) assertQuery(record);
     const value = record && encodeQuery(record);
     let isSure = false;
     return retry(contention(`write prepared query ${id}`), async () => {
       const existing = this.#registry.query(id);
+      if (existing) whenPresent?.();
       const owner = record && isNamed(record) ? this.#registry.queryNamed(record.name) : undefined;
       if ((!existing && whenAbsent) || (owner && owner.id !== id)) {
         if (!isSure) {

@@ -2,7 +2,7 @@
  * `/v1/query…`: prepared queries, which store a query for a service under a name, so that it can be changed in one
  * place.
  */
-import { canonicalUuid, queryTopic, runQuery } from "../../../registry/index.ts";
+import { canonicalUuid, isUuid, queryTopic, runQuery } from "../../../registry/index.ts";
 import { isNamed } from "../../access/guarded-reads.ts";
 import type { RouteBackends } from "../../access/route-backends.ts";
 import { blockingRead, marked, type ReadContext, readHeaders } from "../../blocking/blocking.ts";
@@ -26,9 +26,12 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
 
   const create = async (call: Call) => {
     assertWrite(call);
-    return json(call, {
-      ID: await context.writes(call).createQuery(readQuery(BodyFields.parse(call.request.body))),
-    });
+    const body = BodyFields.parse(call.request.body);
+    const wished = canonicalUuid(body.text("id") ?? "");
+    const ID = await context.writes(call).createQuery(readQuery(body), isUuid(wished) ? wished : undefined);
+    const changed = `query ${ID} has a new ID: a given one must be an unused UUID, and needs operator = "write"`;
+    const warnings = [...(wished === "" || wished === ID ? [] : [changed]), ...tokenWarnings(ID, body)];
+    return json(call, { ID }, context.warnings.headers(warnings));
   };
 
   const list = (call: Call) =>
@@ -48,10 +51,10 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
 
   const update = async (call: Call) => {
     assertWrite(call);
-    await context
-      .writes(call)
-      .updateQuery(canonicalUuid(call.rest), readQuery(BodyFields.parse(call.request.body)));
-    return empty();
+    const id = canonicalUuid(call.rest);
+    const body = BodyFields.parse(call.request.body);
+    await context.writes(call).updateQuery(id, readQuery(body));
+    return empty(200, context.warnings.headers(tokenWarnings(id, body)));
   };
 
   const remove = async (call: Call) => {
@@ -101,5 +104,13 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
   return [
     { path: "/v1/query", methods: { GET: list, POST: create } },
     { path: "/v1/query/*", methods: { GET: read, PUT: update, DELETE: remove } },
+  ];
+}
+
+/** Consul runs a query with the rights of its stored token, which lends them to every client. */
+function tokenWarnings(id: string, body: BodyFields): readonly string[] {
+  if (!body.text("token")) return [];
+  return [
+    `query ${id} is stored without its Token: let its clients, or for DNS the agent's token, read the service and its nodes`,
   ];
 }

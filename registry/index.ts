@@ -195,7 +195,7 @@ export { assertQuery } from "./query/query-rules.ts";
 export { queryTopic, runQuery } from "./query/run-query.ts";
 export type { RegistryReads } from "./reads.ts";
 export { LinearRegex } from "./regex/linear-regex.ts";
-export { registrationWarnings } from "./registration-warnings.ts";
+export { registrationWarnings, tagOverrideWarning } from "./registration-warnings.ts";
 export { Registry } from "./registry.ts";
 export { RegistryWriter } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";

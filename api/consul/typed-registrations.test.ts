@@ -130,3 +130,20 @@ test("the log contains each warning once", () => {
   for (const each of [[], ["first"], ["first", "second"]]) warnings.headers(each);
   expect(logged).toEqual(["first", "second"]);
 });
+
+test("EnableTagOverride causes a warning wherever an agent would restore the tags", async () => {
+  const api = await startApi();
+  const Service = { Service: "db", Tags: ["primary"], EnableTagOverride: true };
+  const warned = { status: 200, warning: expect.stringContaining('service "db" has EnableTagOverride') };
+  expect(await call(api, register, { Name: "db", enable_tag_override: true })).toMatchObject(warned);
+  expect(await call(api, "PUT /v1/catalog/register", { Node: "n1", Service })).toMatchObject(warned);
+  expect(await call(api, "PUT /v1/txn", [{ Service: { Verb: "set", Node: "n1", Service } }])).toMatchObject(
+    warned,
+  );
+  const external = await call(api, "PUT /v1/catalog/register", {
+    Node: "ext",
+    Address: "192.0.2.7",
+    Service,
+  });
+  expect(external).toMatchObject({ status: 200, warning: undefined });
+});

@@ -24,7 +24,8 @@ export function txnRoute(context: ReadContext, bytesMax = txnBytesMax): Route {
     const { query, request } = call;
     const requestedMode = readMode(query, registry.datacenter);
     if (request.body.length > bytesMax) return tooLarge(request.body.length, bytesMax);
-    const operations = readTxn(request.body, context.reads(call));
+    const reads = context.reads(call);
+    const operations = readTxn(request.body, reads);
     const mode = isReadOnlyTxn(operations) ? requestedMode : "leader";
     // `?stale` has skipped the confirmation that the rights for a write need.
     if (requestedMode === "stale" && mode !== "stale") await registry.barrier();
@@ -33,7 +34,7 @@ export function txnRoute(context: ReadContext, bytesMax = txnBytesMax): Route {
     const answer = await refusedAsErrors(running, registry.index);
     const headers = readHeaders(context, registry.index, mode);
     if (answer.errors.length > 0) return jsonText(txnJson(answer), headers, 409);
-    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations) });
+    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations, reads) });
   };
   return { path: "/v1/txn", methods: { PUT: run } };
 }

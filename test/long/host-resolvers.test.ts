@@ -128,24 +128,57 @@ describe("a host that resolves through", () => {
     expect(await dig("missing-container")).toContain("status: NXDOMAIN");
   });
 
-  test("dnsmasq on all addresses: doctor names it, and containers have DNS after the fix", async () => {
-    trial = new Trial();
-    const { own } = trial;
-    own.run(["mkdir", "-p", "/etc/dnsmasq.d"]);
-    const command = ["dnsmasq", "--keep-in-foreground", "--pid-file=", "--conf-dir=/etc/dnsmasq.d"];
-    const dnsmasq = own.start([...command, "--no-resolv", "--no-hosts"]);
-    const listens = ["sh", "-c", "ss -Hlun 'sport = :53' | grep -q 0.0.0.0:53"];
-    await waitFor("dnsmasq to listen", () => own.tryRun(listens).status === 0 || undefined);
-    await trial.up();
-    const { obstacles } = trial.doctor();
-    expect(obstacles).toMatchObject([{ check: "ports", summary: expect.stringContaining("dnsmasq") }]);
-    // The second half of the command restarts it through systemd, which this host lacks.
-    const [configure = "", restart] = obstacles[0]?.cure.split(" && ") ?? [];
-    expect(restart).toBe("systemctl restart dnsmasq");
-    own.run(["sh", "-ec", configure]);
-    await dnsmasq.stop();
-    own.start([...command, "--no-resolv", "--no-hosts"]);
-    await trial.resolves("own.node.consul", await trial.guest(own));
-    expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
-  });
+  const dnsmasq = [
+    "dnsmasq",
+    "--keep-in-foreground",
+    "--pid-file=",
+    "--conf-dir=/etc/dnsmasq.d",
+    "--no-resolv",
+    "--no-hosts",
+  ];
+  const unbound = ["unbound", "-d", "-c", "/etc/unbound/unbound.conf.d/consul.conf"];
+  const ofUnbound = 'server:\n  username: ""\n  chroot: ""\n  pidfile: ""\n  use-syslog: no\n';
+  // A well-known recipe for Consul with Docker gives dnsmasq the address of Heddle's name server.
+  const recipe = "listen-address=127.0.0.1\nlisten-address=169.254.1.1\n";
+
+  test.each([
+    ["dnsmasq", "all addresses", "", dnsmasq, "/etc/dnsmasq.d"],
+    ["dnsmasq", "all addresses", recipe, dnsmasq, "/etc/dnsmasq.d"],
+    ["dnsmasq", "169.254.1.1", `bind-interfaces\n${recipe}`, dnsmasq, "/etc/dnsmasq.d"],
+    [
+      "unbound",
+      "169.254.1.1",
+      `${ofUnbound}  interface: 169.254.1.1\n`,
+      unbound,
+      "/etc/unbound/unbound.conf.d",
+    ],
+  ])(
+    "%s on %s with %j: doctor names it, and containers have DNS after the fix",
+    async (program, where, settings, command, folder) => {
+      trial = new Trial();
+      const { own } = trial;
+      own.run(["sh", "-ec", 'mkdir -p "$1"; printf %s "$2" > "$1/consul.conf"', "sh", folder, settings]);
+      if (settings !== "") own.run(["ip", "address", "add", "169.254.1.1/32", "dev", "lo"]);
+      const listens = ["sh", "-c", `ss -Hlunp 'sport = :53' | grep -q ${program}`];
+      const start = async () => {
+        const started = own.start(command);
+        await waitFor(`${program} to listen`, () => own.tryRun(listens).status === 0 || undefined);
+        return started;
+      };
+      const server = await start();
+      await trial.up();
+      const { obstacles } = trial.doctor();
+      expect(obstacles).toMatchObject([
+        { check: "ports", summary: expect.stringMatching(`${program}.* of ${where},`) },
+      ]);
+      // The end of the command restarts it through systemd, which this host lacks.
+      const [configure = "", unit] = obstacles[0]?.cure.split(" && systemctl restart ") ?? [];
+      expect(unit).toBe(program);
+      own.run(["sh", "-ec", configure]);
+      await server.stop();
+      await start();
+      await trial.resolves("own.node.consul", await trial.guest(own));
+      expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
+    },
+  );
 });

@@ -163,6 +163,11 @@ describe("the checks", () => {
       /^ports: dnsmasq .* containers have no DNS \| printf .*listen-address=127\.0\.0\.1/,
     ],
     [
+      "a name server on the containers' address, with its settings in an unknown place",
+      { outputs: { "ss ": 'udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:* users:(("dnsmasq",pid=7,fd=4))' } },
+      /^ports: dnsmasq .* port 53 of 169\.254\.1\.1, .* \| configure dnsmasq to leave out/,
+    ],
+    [
       "systemd-resolved with Heddle as its only server",
       {
         files: {

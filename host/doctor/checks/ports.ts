@@ -1,6 +1,6 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { type Ip, isIp, joinHostPort, parseIp } from "../../../base/addr/index.ts";
-import { shellOperands, shownName } from "../../../base/text/index.ts";
+import { shownName } from "../../../base/text/index.ts";
 import type { Check, Finding } from "../check.ts";
 import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
@@ -15,6 +15,8 @@ export interface Listener {
   readonly pid?: number;
   /** Further processes with the same socket. systemd keeps those of Heddle, and its new children have them for a moment. */
   readonly sharers?: readonly number[];
+  /** For a program on port 53: how to keep it off the address of the containers' DNS. */
+  readonly fix?: string;
 }
 
 export const ports: Check<readonly Listener[]> = {
@@ -23,7 +25,14 @@ export const ports: Check<readonly Listener[]> = {
   needsRoot: true,
   read: async (host) => {
     const text = await host.run(["ss", "-Hlntup"]);
-    return text?.split("\n").flatMap(listenerOf);
+    const listeners = text?.split("\n").flatMap(listenerOf);
+    const isInTheWay = ({ address, port, program }: Listener) =>
+      port === containerDns.port &&
+      ["*", containerDns.ip].includes(address) &&
+      !program?.startsWith("heddle");
+    if (!listeners?.some(isInTheWay)) return listeners;
+    const { listenElsewhere } = await import("../name-server-fix.ts");
+    return listeners.map((each) => (isInTheWay(each) ? { ...each, fix: listenElsewhere(each, host) } : each));
   },
   // Heddle needs ss for nothing else, so a small host may lack it.
   whyUnknown: (host) => {
@@ -60,12 +69,13 @@ function conflicts({ protocol, address, port, program }: Listener, required: Lis
   return address === "*" || address === required.ip || required.ip === anyAddress;
 }
 
-function portProblem({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): Finding {
+function portProblem({ ip, port, option }: ListenAddress, listener: Listener): Finding {
+  const { program, pid, address } = listener;
   const who = program === undefined ? "another program" : `${shownName(program)} (process ${pid})`;
   if (ip === containerDns.ip && port === containerDns.port)
     return {
-      summary: `${who} listens on port 53 of all addresses, and containers have no DNS`,
-      fix: listenElsewhere(program ?? ""),
+      summary: `${who} listens on port 53 of ${address === "*" ? "all addresses" : address}, and containers have no DNS`,
+      fix: listener.fix ?? `kill ${pid ?? "PROCESS"}`,
     };
   const where = address === "*" ? `port ${port}` : `${address}:${port}`;
   return {
@@ -77,15 +87,6 @@ function portProblem({ ip, port, option }: ListenAddress, { program, pid, addres
 function suggestion(option: string, ip: Ip, port: number): string {
   if (option === "--plain-http") return joinHostPort(ip, port);
   return option.endsWith("-port") ? `${port}` : `127.0.0.1:${port}`;
-}
-
-/** Returns how to restrict a known name server to other addresses. */
-function listenElsewhere(program: string): string {
-  if (program === "dnsmasq")
-    return "printf 'bind-interfaces\\nlisten-address=127.0.0.1\\n' > /etc/dnsmasq.d/heddle.conf && systemctl restart dnsmasq";
-  if (program === "unbound")
-    return "printf 'server:\\n  interface: 127.0.0.1\\n' > /etc/unbound/unbound.conf.d/heddle.conf && systemctl restart unbound";
-  return `systemctl stop ${shellOperands(program || "PROGRAM")}`;
 }
 
 /** Parses a line such as `udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=7,fd=12))`. */

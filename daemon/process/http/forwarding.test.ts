@@ -124,9 +124,10 @@ describe("an agent at its limit of forwarded requests", () => {
     const forward = sharingCalls(forwardTo(client), controlClientLimits, systemClock);
     const send = (method: string, target: string) =>
       forward({ method, target, headers: {}, body: new Uint8Array() });
-    for (let key = 0; key < 1024; key++) send("GET", `/v1/kv/${key}?index=999999`).catch(() => undefined);
+    const index = Math.max(1, servers[0].registry.index);
+    for (let key = 0; key < 1024; key++) send("GET", `/v1/kv/${key}?index=${index}`).catch(() => undefined);
     await until(() => servers[0].registry.status().waiters === 1024);
-    await expect(send("GET", "/v1/kv/more?index=999999")).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
+    await expect(send("GET", `/v1/kv/more?index=${index}`)).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
     const writes = await Promise.all(Array.from({ length: 48 }, () => send("PUT", "/v1/kv/written")));
     expect(new Set(writes.map(({ status }) => status))).toEqual(new Set([200]));
   });

@@ -84,7 +84,7 @@ export function rulesBesideComputedRole(role: RoleEntry, acl: AclReads): Binding
     .filter((rule) => canCompute(rule, role))
     .flatMap((computing) =>
       leftUnconfined(
-        rules.filter((rule) => loginsOf(rule) === loginsOf(computing)),
+        rules.filter((rule) => rule !== computing && loginsOf(rule) === loginsOf(computing)),
         acl,
       ),
     );

@@ -228,6 +228,13 @@ test.each([
     expect(refused.text).toContain("first delete /v1/acl/binding-rule/beside");
 });
 
+test("a rule that computes the roles of tenants and of the operator, as Nomad's does, prevents no removal", async () => {
+  const { ask, root, bind } = await fabricWithLogins();
+  await ask(root, "PUT", "/v1/acl/role", { Name: "cd", Policies: [{ Name: "read-all" }] });
+  await bind("tasks", "value.task != x", "role", `c$\{value.namespace}`);
+  expect(await ask(root, "DELETE", `${tenants}/physics`)).toBeDefined();
+});
+
 test("a rule that computes its tenant, and selects the predecessor's name, needs an adoption", async () => {
   const { ask, call, root, bind } = await fabricWithLogins();
   await bind("team", "value.team == physics", "templated-policy", "builtin/tenant", `$\{value.team}`);

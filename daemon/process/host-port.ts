@@ -30,7 +30,7 @@ export function requireLoopback(option: string, address: HostPort, insecure: boo
   if (insecure || isLoopback(address.ip)) return;
   throw new FabricError(
     "DAEMON_INSECURE",
-    `listen on ${option} ${printHostPort(address)}: the connection is plain text and gives full access; use a loopback address, and --https or an agent's --plain-http for other hosts`,
+    `listen on ${option} ${printHostPort(address)}: the connection is plain text and gives full access; use a loopback address, and --https or an agent's --plain-http for other hosts, or --insecure on a trusted network`,
   );
 }
 

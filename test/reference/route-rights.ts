@@ -208,7 +208,7 @@ const rows = `
 /v1/peering/* | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/peerings | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/query | GET | - | query:read | empty empty empty yes
-/v1/query | POST | query:write | - | no no no yes
+/v1/query | POST | query:write | operator:write | no no no yes
 /v1/query/* | GET | query:read | - | no no no yes
 /v1/query/* | PUT DELETE | query:write | - | no no no yes
 /v1/services/* | GET | operator:read | - | no no yes no

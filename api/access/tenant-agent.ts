@@ -109,13 +109,17 @@ export function tenantAgent(
    * The login of a Nomad service in a tenant's namespace also gets the exact name with the prefix (login/bindings.ts). That is
    * the only sign of a tenant's job outside of its networks, which must not join the service of another owner.
    */
-  const tenantOfJob = (id: string, name: string) =>
-    (id.startsWith(nomadIdPrefix) ? rights.rules : [])
+  const tenantOfJob = (id: string, name: string, containers?: ServiceContainers) => {
+    const tenants = (id.startsWith(nomadIdPrefix) ? rights.rules : [])
       .filter(
         ({ resource, match, access }) => resource === "service" && match === "exact" && access === "write",
       )
       .map((rule) => [tenancy.ofName(rule.name), rule.name.toLowerCase()])
-      .find(([tenant, full]) => tenant !== undefined && full === `${tenant}-${name.toLowerCase()}`)?.[0];
+      .filter(([tenant, full]) => tenant !== undefined && full === `${tenant}-${name.toLowerCase()}`)
+      .map(([tenant]) => tenant);
+    // A token that the operator has given to Nomad may have that name in several tenants.
+    return tenants.find((tenant) => tenant === containers?.ownerOf(id)) ?? tenants[0];
+  };
 
   /** Returns the definition as the agent stores it. */
   const placed = (given: ServiceDefinition & { readonly id: string }, containers?: ServiceContainers) => {
@@ -131,7 +135,7 @@ export function tenantAgent(
     // A repeated registration keeps its tenant, although the container may be gone and its port may have another owner.
     const before = previous && sentAddressOf(previous);
     const kept = before?.address === address && before.port === port ? previous?.name : undefined;
-    const ofJob = tenantOfJob(id, name);
+    const ofJob = tenantOfJob(id, name, containers);
     const tenant =
       rights.tenant ??
       ofJob ??
@@ -205,7 +209,7 @@ export function tenantAgent(
       const containers = await loadContainers?.();
       // Any other client could write into the problems of a tenant by naming its allocation.
       const note = (refusal?: unknown) =>
-        rights.isConfined || containers?.noteOutcome(id, refusal, tenantOfJob(id, name));
+        rights.isConfined || containers?.noteOutcome(id, refusal, tenantOfJob(id, name, containers));
       try {
         await agent.registerService(
           placed({ ...sent, id, meta: withoutTenantMeta(sent.meta) }, containers),

@@ -367,6 +367,20 @@ test("a tenant's job in the host's network does not join the operator's service"
   expect(await catalog()).toEqual(["cache"]);
 });
 
+test("a token with the name in two tenants registers a job in the tenant of its allocation", async () => {
+  const { ask, register, root, node, catalog } = await open();
+  node.endpoints = [allocationAt("10.61.0.5")];
+  const ServiceIdentities = ["cache", "physics-cache", "genomics-cache"].map((ServiceName) => ({
+    ServiceName,
+  }));
+  const { SecretID } = await ask(root, "PUT", "/v1/acl/token", { ServiceIdentities });
+  expect(await register(SecretID, { Name: "cache", ID: ofJob, Address: "10.61.0.5" })).toBe("200");
+  node.endpoints = [allocationAt("10.60.0.5")];
+  expect(await catalog()).toEqual(["genomics-cache"]);
+  expect(await register(SecretID, { Name: "cache", ID: `${ofJob}2`, Address: "10.60.0.5" })).toBe("200");
+  expect(await catalog()).toEqual(["genomics-cache", "physics-cache"]);
+});
+
 test("a published port gives no other tenant a service, and tells it nothing", async () => {
   const { register, root, genomics, node, catalog } = await open();
   const foreign = { ...atNode, Name: "genomics-cache", ID: "genomics-c1" };

@@ -327,9 +327,10 @@ export class FlowLog {
   #networksOf(tenant: string | undefined): TenantView | undefined {
     if (tenant === undefined) return undefined;
     const { view, knownSinceMs } = this.#options;
+    // Only a new definition has the time 0, and its label would count although a release before 0.9.0 has set it.
     const networks = view()
       .networks.values()
-      .map((each) => ({ ...each, createdAtMs: knownSinceMs(each.name) }));
+      .map((each) => ({ ...each, createdAtMs: each.createdAtMs && Math.max(1, knownSinceMs(each.name)) }));
     return TenantView.among(networks, tenant);
   }
 

@@ -96,7 +96,10 @@ async function usedNodes({
   const { tenancy } = registry;
   const poolsOf = (node: string) => reports.share(node, "addresses", poolCounts)?.value;
   const isUnknown = (node: string) => !registry.isLive(node) && !poolsOf(node);
-  const needsBlocks = registry.nodes().some(({ name, fabric }) => fabric && isUnknown(name));
+  // The end of an ephemeral node is no problem, and is too common for a read of all blocks.
+  const needsBlocks = registry
+    .nodes()
+    .some(({ name, fabric }) => fabric && !fabric.isEphemeral && isUnknown(name));
   const { items } = await readAll(store, needsBlocks ? [ipamKeys.blocks] : []);
   const blocks = Map.groupBy(items.map(parseRecord<BlockClaim>), ({ node }) => node);
   const used = new Map<string, Set<string>>();

@@ -63,15 +63,17 @@ export function takeOver(listings: Listings, script: Script): readonly Script[] 
     objects.map(({ kind, path }) => `${verb} ${kind} ${path}`);
   const formerChains = chains.filter((chain) => !isWanted(chain));
   const formerSets = sets.filter((set) => !isWanted(set));
+  // A packet inside the former rules must find all their sets unchanged, so a set that goes is emptied only afterwards.
+  const isRefilled = (set: Named) => isWanted(set) && !numberedSet.test(set.path);
   const switched = [
     ...chains.filter((chain) => chain.isBase || isWanted(chain)),
-    ...sets.filter(({ path }) => !numberedSet.test(path)),
+    ...sets.filter(isRefilled),
   ];
   return [
     lines(isUnused),
     [...each("flush", switched), ...lines((command) => !isUnused(command))],
     [
-      ...each("flush", [...sets.filter(({ path }) => numberedSet.test(path)), ...formerChains]),
+      ...each("flush", [...sets.filter((set) => !isRefilled(set)), ...formerChains]),
       ...lines(isMember),
       ...each("delete", [...formerChains, ...formerSets]),
       ...[...listings.keys()].flatMap((table) =>

@@ -95,7 +95,7 @@ export interface ServerBackends {
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
   /** Counts the writes in progress on all listeners of the server. */
-  readonly writes?: RequestShares;
+  readonly writes?: Pick<RequestShares, "around">;
   /** Maximum number of open event streams. */
   readonly streamsMax?: number;
   /** Maximum size of a value, and of the body of a transaction. */

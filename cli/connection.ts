@@ -18,7 +18,7 @@ import { apiSockets } from "../daemon/index.ts";
 import type { RemoteOptions } from "./options.ts";
 
 /** Connects to the socket of `heddle server`, else of `heddle up`. For requests that only a server accepts, and only there. */
-export function connectServer(options: RemoteOptions): ApiClient {
+export function connectServer(options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">): ApiClient {
   const { http, runDir } = options;
   if (http !== undefined) return client(parseApiAddress(http), options);
   const server = join(runDir, apiSockets.server);

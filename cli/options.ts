@@ -25,6 +25,9 @@ export interface RemoteOptions {
 }
 
 export interface ProcessFlags {
+  readonly besideConsul?: string | true;
+  /** Not an option: cli/beside-consul.ts sets it until the move is finished. */
+  readonly isBesideConsul?: boolean;
   readonly runDir: string;
   readonly dataDir: string;
   readonly logLevel: LogLevel;

@@ -9,6 +9,7 @@ import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";
 import { defineCheck } from "./definitions/check.ts";
 import { defineCni } from "./definitions/cni.ts";
+import { defineConsul } from "./definitions/consul.ts";
 import { defineDeclaration } from "./definitions/declaration.ts";
 import { defineDns } from "./definitions/dns.ts";
 import { defineDocker } from "./definitions/docker.ts";
@@ -89,7 +90,7 @@ Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 
 
 /** In the order of the help text, by heading. */
 const groups: Readonly<Record<string, readonly Definition[]>> = {
-  "Set up and run:": [defineSetup, ...processDefinitions],
+  "Set up and run:": [defineSetup, ...processDefinitions, defineConsul],
   "Find problems:": [defineStatus, defineDoctor, defineTrace, defineFlows, defineDns],
   "Networks and policies:": [
     defineNetwork,

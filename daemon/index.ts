@@ -19,7 +19,7 @@ export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { crashNotes, endedProcesses } from "./process/faults/crash-problems.ts";
 export { removeCrashRecords } from "./process/faults/crash-record.ts";
 export { FaultWatch, recordRefusal } from "./process/faults/fault-watch.ts";
-export { type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
+export { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from "./process/host-port.ts";
 export type { ProcessLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";

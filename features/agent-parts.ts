@@ -41,6 +41,7 @@ import { bgpPart } from "./bgp/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { conntrackRoomPart } from "./conntrack-room/part.ts";
+import { consulMovePart } from "./consul-move/agent/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { managedNetworksPart } from "./docker/managed-networks/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
@@ -127,6 +128,7 @@ export const agentParts: readonly AgentPart[] = [
   memoryPart,
   configurationPart,
   certificateFilesPart,
+  consulMovePart,
   httpPart,
   barrierPart,
 ];

@@ -5,6 +5,8 @@
 
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
+export { isFinished as isMoveFinished, isRedirected, spareOffset } from "./consul-move/host/places.ts";
+export type { Outcome as ConsulMoveOutcome } from "./consul-move/messages.ts";
 export type { Encryption } from "./encryption/routes.ts";
 export type { FastPathObstacle } from "./fast-path/obstacles.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
@@ -34,6 +36,9 @@ export type {
 
 /** Loads the test of whether the fast path suits this host, for the set-up and the doctor. */
 export const loadFastPathObstacles = () => import("./fast-path/obstacles.ts");
+
+/** Loads the functions that read the Consul agent of this host. */
+export const loadConsulHost = () => import("./consul-move/host/index.ts");
 
 /** Loads the schema of declarations, which only the commands for sets need. */
 export const loadDeclarations = () => import("./sets/declaration/index.ts");

@@ -34,6 +34,7 @@ import {
   tokensPart,
 } from "../daemon/server/index.ts";
 import { bgpPart } from "./bgp/server/part.ts";
+import { consulMovePart } from "./consul-move/server/part.ts";
 import { encryptionPart } from "./encryption/part.ts";
 import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
@@ -81,6 +82,7 @@ export const serverParts: readonly ServerPart[] = [
   peersPart,
   tenantsPart,
   setsPart,
+  consulMovePart,
   // Collects the hooks `backends` and `operations` of the parts above.
   apiPart,
   kubernetesPart,

@@ -181,6 +181,16 @@ export interface LanPort {
   close(): void;
 }
 
+/** A TCP connection of any process in the namespace. */
+export interface TcpConnection {
+  readonly local: { readonly ip: Ip; readonly port: number };
+  readonly remoteIp: Ip;
+  /** Bytes that the process has not read, or the other end has not acknowledged. */
+  readonly queuedBytes: number;
+  readonly sentAgoMs: number;
+  readonly receivedAgoMs: number;
+}
+
 export interface Kernel {
   links(): Promise<readonly Link[]>;
   /** Returns one link by name or index, without a dump; undefined when there is none. */
@@ -248,6 +258,9 @@ export interface Kernel {
   sampleFlows?(max: number): Promise<readonly (Flow | undefined)[]>;
   /** Absent in a kernel that carries no packets. */
   tcpEntries?(): Promise<TcpEntries>;
+
+  /** Resets the chosen connections. Absent in a kernel that carries no packets. @throws KERNEL_REFUSED */
+  resetConnections?(isChosen: (connection: TcpConnection) => boolean): Promise<void>;
 
   readonly traffic: Traffic;
 

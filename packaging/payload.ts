@@ -57,6 +57,9 @@ export function writePayload(
   symlinkSync("../lib/heddle/cli/heddle", to("usr/bin/heddle"));
   for (const unit of readdirSync(join(root, "examples/systemd")))
     copy(join(root, "examples/systemd", unit), `usr/lib/systemd/system/${unit}`);
+  // Always enabled, because its condition is false outside of a move from Consul.
+  const redirect = "heddle-consul-redirect.service";
+  symlinkSync(`../${redirect}`, to(`usr/lib/systemd/system/basic.target.wants/${redirect}`));
   for (const kind of ["container", "kube", "network", "pod"])
     copy(join(root, "examples/quadlet/heddle.conf"), `usr/share/containers/systemd/${kind}.d/heddle.conf`);
   copy(join(root, "examples/networkmanager/heddle.conf"), "usr/lib/NetworkManager/conf.d/heddle.conf");

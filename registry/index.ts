@@ -93,6 +93,7 @@ export {
 } from "./history/history-model.ts";
 export { HistoryPruner } from "./history/history-pruner.ts";
 export { kvAt } from "./history/history-writer.ts";
+export { ImportWriter } from "./import/import-writer.ts";
 export {
   assertNoRegistrarMeta,
   assertNotReserved,
@@ -153,6 +154,7 @@ export {
   type Indexes,
   isMaintenanceCheck,
   type KvEntry,
+  type KvRecord,
   type Locality,
   livenessCheckId,
   type NamedPort,

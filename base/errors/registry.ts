@@ -20,6 +20,7 @@ import { healthCodes } from "./codes/health.ts";
 import { ipamCodes } from "./codes/ipam.ts";
 import { kernelCodes } from "./codes/kernel.ts";
 import { kubernetesCodes } from "./codes/kubernetes.ts";
+import { moveCodes } from "./codes/move.ts";
 import { overlayCodes } from "./codes/overlay.ts";
 import { peerCodes } from "./codes/peer.ts";
 import { policyCodes } from "./codes/policy.ts";
@@ -36,6 +37,7 @@ export const errorCodes = [
   ...bgpCodes,
   ...cliCodes,
   ...cniCodes,
+  ...moveCodes,
   ...controlCodes,
   ...daemonCodes,
   ...dnsCodes,

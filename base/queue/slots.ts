@@ -11,11 +11,11 @@ export class Slots {
     this.#max = max;
   }
 
-  async run(job: () => Promise<void>): Promise<void> {
+  async run<T>(job: () => Promise<T>): Promise<T> {
     if (this.#running >= this.#max) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#running += 1;
     try {
-      await job();
+      return await job();
     } finally {
       const next = this.#waiting.shift();
       if (next) next();

@@ -21,7 +21,7 @@ import {
   removeCrashRecords,
   runningProcesses,
 } from "../../daemon/index.ts";
-import { planPurge, purge, rollBack } from "../../features/index.ts";
+import { isRedirected, loadConsulHost, planPurge, purge, rollBack } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -48,6 +48,8 @@ export async function down(flags: DownFlags): Promise<void> {
     throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
   if ((flags.purge || flags.rollback) && !flags.dryRun)
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
+  if (isRedirected(flags.dataDir) && (flags.rollback || (flags.purge && !flags.force)))
+    (await loadConsulHost()).assertMayEndRedirect(flags.dataDir, flags.rollback !== undefined);
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);

@@ -20,6 +20,7 @@ import {
 } from "../../control/index.ts";
 import { isWildcard, loadMember, printHostPort, supportedListener } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
+import { type BesideConsul, besideConsul, controlPort } from "../setup/beside-consul.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
@@ -44,7 +45,6 @@ interface InitOptions extends SetupOptions {
   readonly defaultPool?: readonly string[];
 }
 
-const controlPort = 8502;
 export const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
 const serverTokenSpec = { role: "server", uses: 2, ttlMs: joinTokenSpec.ttlMs } as const;
 /** A repeated command prints the same join token while it is valid for this long. */
@@ -52,13 +52,16 @@ const joinTokenLeftMinMs = 3600_000;
 const anonymousPath = `/v1/acl/token/${anonymousTokenId}`;
 const dnsTemplate = "builtin/dns";
 
-export async function init(options: InitOptions): Promise<void> {
+export async function init(given: InitOptions): Promise<void> {
   const machine = await observeMachine("init");
   assertSuits("init", machine);
   assertNoRestorePending(machine);
+  const consul = await besideConsul("init", machine, given);
+  const { options } = consul;
   const address = await addressOf(machine, options.advertise);
   const fastPath = await chooseFastPath("init", machine, options.fastPath);
-  const desired = (await desiredSettings(machine, options, address)).with("init", fastPath.settings);
+  const own = await desiredSettings(machine, options, address, consul);
+  const desired = own.with("init", { ...fastPath.settings, ...consul.settings });
   const server = serverOf(desired, address);
   if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
 
@@ -80,11 +83,10 @@ export async function init(options: InitOptions): Promise<void> {
     {
       machine,
       desired,
-      changes: planInit(machine, desired, {
-        hasDnsRights,
-        hasJoinToken: token !== undefined,
-        needsServerToken,
-      }),
+      changes: [
+        ...consul.changes,
+        ...planInit(machine, desired, { hasDnsRights, hasJoinToken: token !== undefined, needsServerToken }),
+      ],
       uses: [
         ...portsOf(desired),
         ...(noEtcd === undefined ? memberPortsOf() : []),
@@ -94,8 +96,10 @@ export async function init(options: InitOptions): Promise<void> {
         ...addressNotes("Other machines", desired, address),
         ...(isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : []),
         ...fastPath.notes,
+        ...consul.notes,
       ],
       apply: {
+        consul: consul.save,
         secret: () => writePrivate(adminTokenPath, `${randomUUID()}\n`),
         acl: () => grantNames(client),
         async token() {
@@ -118,7 +122,7 @@ export async function init(options: InitOptions): Promise<void> {
         const { addresses, advice } = joinLine(servers, "node");
         const forServers = joinLine(servers, "server").addresses;
         const word = printJoinWord(token.token, addresses);
-        const option = dockerDnsOption();
+        const option = dockerDnsOption() + (consul.changes.length > 0 ? " --beside-consul" : "");
         const joinServer = serverToken && printJoinWord(serverToken.token, forServers);
         const fromElsewhere = publicIpIn(desired)
           ? "\nOn a machine that has a public address, add `--public-address` with that address."
@@ -165,7 +169,12 @@ This line gives full control of the fabric. It admits ${count(token.usesLeft, "s
 }
 
 /** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
-async function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Promise<Settings> {
+async function desiredSettings(
+  machine: Machine,
+  options: InitOptions,
+  address: Ip,
+  consul: BesideConsul<InitOptions>,
+): Promise<Settings> {
   const { settings, hasStore, status } = machine;
   const node = nodeName(machine, options.node);
   const chosenPools = options.defaultPool?.join(" ");
@@ -176,9 +185,9 @@ async function desiredSettings(machine: Machine, options: InitOptions, address: 
   }
   const isNew = settings.owner === undefined;
   return settings.with("init", {
-    grpc: await listenerOf(settings, options, address),
+    grpc: await listenerOf(settings, options, address, consul.controlPort),
     acl: isNew ? "deny" : undefined,
-    "acl-initial-token-file": isNew ? adminTokenPath : undefined,
+    "acl-initial-token-file": isNew && consul.settings["acl"] !== "off" ? adminTokenPath : undefined,
     "default-pool": hasStore ? undefined : defaultPools(chosenPools ?? currentPools),
     node: options.node === undefined || hasStore ? undefined : node,
     advertise: options.advertise && address,
@@ -191,6 +200,7 @@ export async function listenerOf(
   settings: Settings,
   options: SetupOptions,
   address: Ip,
+  port = controlPort,
 ): Promise<string | undefined> {
   const isNew = settings.owner === undefined;
   const setsListener =
@@ -198,7 +208,7 @@ export async function listenerOf(
   if (!setsListener) return undefined;
   const { grpc } = listenersOf(settings);
   const ip = listenIp(settings, options, address, grpc?.ip);
-  return printHostPort(await supportedListener({ ip, port: grpc?.port ?? controlPort }));
+  return printHostPort(await supportedListener({ ip, port: grpc?.port ?? port }));
 }
 
 /** Returns the address at which nodes reach the server. @throws CLI_SETUP_REFUSED if there is none */

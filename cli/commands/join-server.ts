@@ -16,6 +16,7 @@ import {
   supportedListener,
 } from "../../daemon/index.ts";
 import { readMarker } from "../../store/index.ts";
+import { besideConsul } from "../setup/beside-consul.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import type { JoinWord } from "../setup/join-word.ts";
@@ -27,7 +28,7 @@ import { listenersOf, memberPortsOf, poolsIn, portsOf } from "../setup/resources
 import { refused } from "../setup/settings.ts";
 import { lonelyTemplateNotes } from "../template-notes.ts";
 
-export async function joinServer({ servers, token }: JoinWord, options: SetupOptions): Promise<void> {
+export async function joinServer({ servers, token }: JoinWord, given: SetupOptions): Promise<void> {
   const parsed = parseServerToken(token);
   const [server] = servers;
   const machine = await observeMachine("server");
@@ -36,6 +37,8 @@ export async function joinServer({ servers, token }: JoinWord, options: SetupOpt
   // The first server may have been forgotten, and then joins like any other.
   const command = settings.owner === "init" && readMarker(file) ? "init" : "server";
   assertSuits(command, machine);
+  const consul = await besideConsul(command, machine, given);
+  const { options } = consul;
   const node = nodeName(machine, options.node);
   assertUnchanged(command, "--node", status?.node ?? certified?.name, node);
   const address = await addressOf(machine, options.advertise, server);
@@ -43,7 +46,9 @@ export async function joinServer({ servers, token }: JoinWord, options: SetupOpt
   const ip = listenIp(settings, options, address, grpc?.ip);
   const setsListener =
     !grpc || ((options.advertise ?? options.publicAddress) !== undefined && !settings.isOperators("grpc"));
-  const listen = await supportedListener(setsListener ? { ip, port: grpc?.port ?? 8502 } : grpc);
+  const listen = await supportedListener(
+    setsListener ? { ip, port: grpc?.port ?? consul.controlPort } : grpc,
+  );
   const fastPath = await chooseFastPath(command, machine, options.fastPath);
   const own = settings.with(command, {
     grpc: setsListener ? printHostPort(listen) : undefined,
@@ -51,6 +56,7 @@ export async function joinServer({ servers, token }: JoinWord, options: SetupOpt
     advertise: options.advertise && address,
     ...locationSettings(command, settings, options),
     ...fastPath.settings,
+    ...consul.settings,
   });
   if (machine.roles.length === 0) await assertPortsFree(command, listenersOf(own));
   else if (!machine.roles.includes("up")) await assertPortsFree(command, { grpc: listen });
@@ -84,20 +90,23 @@ export async function joinServer({ servers, token }: JoinWord, options: SetupOpt
     throw refused(command, `this machine is node ${node} of another fabric; use a token of its own fabric`);
   // A run that was killed after the admission has left the fabric's settings in the record.
   const { datacenter, acl } = fabric ?? record.pending ?? {};
+  consul.assertFits({ datacenter, acl });
   const isSet = datacenter === (settings.value("datacenter") ?? "dc1");
   const desired = own.with(command, { acl, datacenter: isSet ? undefined : datacenter });
   await carryOut(
     {
       machine,
       desired,
-      changes: planServerJoin(command, machine, desired, fabric !== undefined),
+      changes: [...consul.changes, ...planServerJoin(command, machine, desired, fabric !== undefined)],
       uses: [...portsOf(desired), ...memberPortsOf(), ...poolsIn(status)],
       notes: [
         ...addressNotes("Other machines", desired, address),
         "The servers keep the store in an etcd that they run. The first server moves it there when the second one joins.",
         ...fastPath.notes,
+        ...consul.notes,
       ],
       apply: {
+        consul: consul.save,
         admission: () => enlist({ ...place, datacenter: datacenter ?? "dc1", ...(acl && { acl }) }, join),
       },
       async conclude(ready) {

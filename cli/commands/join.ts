@@ -18,6 +18,7 @@ import {
 } from "../../control/index.ts";
 import { hostAddresses, loadMemberPurge } from "../../daemon/index.ts";
 import { duration } from "../options.ts";
+import { besideConsul } from "../setup/beside-consul.ts";
 import { carryOut, hostName, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import { JoinRetry } from "../setup/join-retry.ts";
@@ -45,17 +46,19 @@ export async function join(
   given: SetupOptions & { readonly force?: boolean; readonly retryFor?: string },
 ): Promise<void> {
   const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
-  const options = { ...given, ...(word.dockerDns && { dockerDns: true }) };
-  if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, options);
+  const chosen = { ...given, ...(word.dockerDns && { dockerDns: true }) };
+  if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, chosen);
   const token = parseToken(word.token);
-  if (token.isEphemeral && options.relay)
+  if (token.isEphemeral && chosen.relay)
     throw new FabricError("CLI_USAGE", "read --relay: an ephemeral node cannot be a relay", {
       fix: "omit the option, or use a token without --ephemeral",
     });
-  const retry = retryOf(options);
+  const retry = retryOf(chosen);
   const machine = await observeMachine("join");
   const { settings, certified, status } = machine;
   assertSuits("join", machine);
+  const consul = await besideConsul("join", machine, chosen);
+  const { options } = consul;
   const node = nodeName(machine, options.node);
   assertUnchanged("join", "--node", certified?.name, node);
   const advertise = options.advertise && (await addressOf(machine, options.advertise));
@@ -71,6 +74,7 @@ export async function join(
       advertise,
       ...locationSettings("join", settings, options),
       ...fastPath.settings,
+      ...consul.settings,
     });
   const listeners = listenersOf(settingsFor(listed ?? word.servers[0]));
   if (machine.roles.length === 0) await assertPortsFree("join", listeners);
@@ -95,15 +99,17 @@ export async function join(
     {
       machine,
       desired,
-      changes: planJoin(machine, desired, node, isOtherFabric),
+      changes: [...consul.changes, ...planJoin(machine, desired, node, isOtherFabric)],
       uses: [...portsOf(desired), ...known],
       notes: [
         ...addressNotes("Other nodes", desired, address),
         "The node routes the address ranges of the fabric, which `heddle network ls` lists on the server.",
         ...(machine.isFormerServer ? [backupsStay] : []),
         ...fastPath.notes,
+        ...consul.notes,
       ],
       apply: {
+        consul: consul.save,
         async certificate() {
           server = await enroll(machine, { node, token: word.token, line, mayKeep: !isOtherFabric }, retry);
         },

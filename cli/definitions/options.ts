@@ -86,6 +86,11 @@ export function stored(command: Command): Command {
 }
 
 /** Options of every process that listens. */
+export const besideConsul = [
+  "--beside-consul [address]",
+  "prepare a move from the Consul agent of this host: follow its settings, and use spare ports; reads CONSUL_HTTP_TOKEN (default: CONSUL_HTTP_ADDR, or 127.0.0.1:8500)",
+] as const;
+
 export function listening(command: Command): Command {
   return configurable(running(command, { isProcess: true }), "its keys are the names of these options")
     .addOption(logFormatOption())
@@ -105,6 +110,7 @@ export function listening(command: Command): Command {
       "--dns-domain <domain...>",
       "further DNS domains with the same names as consul, like Consul's domain and alt_domain; reverse lookups return the first; use the same on all machines",
     )
+    .option(...besideConsul)
     .option("--https <host:port>", "also serve HTTPS on this address, for example 0.0.0.0:8501")
     .option(
       "--https-cert <file>",
@@ -145,7 +151,7 @@ export function agentOptions(command: Command): Command {
     )
     .option(
       "--dns <host:port>",
-      "listen address for DNS queries of the host; containers use 169.254.1.1:53",
+      "listen address for DNS queries of the host; 0.0.0.0 and [::] stand for all its addresses; containers use 169.254.1.1:53",
       "127.0.0.1:8600",
     )
     .option(

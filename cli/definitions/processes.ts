@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { logsToJournal } from "../../base/files/index.ts";
 import type { Role } from "../../daemon/index.ts";
+import { isRedirected } from "../../features/index.ts";
 import { backendNames } from "../../overlay/index.ts";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ProcessFlags, ServerFlags } from "../options.ts";
@@ -235,7 +236,7 @@ export function defineProcesses(program: Command): void {
     )
     .option(
       "--force",
-      "with --rollback: continue even if that release lacks a feature that is in use; with --delete-etcd-data: even if this server still votes",
+      "with --rollback: continue even if that release lacks a feature that is in use; with --delete-etcd-data: even if this server still votes; with --purge: even between the switch from Consul and its finish",
     )
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));
@@ -254,9 +255,12 @@ async function asProcess<Flags extends ProcessFlags>(
 ): Promise<void> {
   let { runDir } = command.opts<ProcessFlags>();
   try {
-    await configured<Flags>(command, (flags, reread) => {
+    await configured<Flags>(command, async (flags, reread) => {
       runDir = flags.runDir;
-      return run(flags, reread);
+      // The clients of a redirected host depend on the move, whatever the configuration says.
+      if (!flags.besideConsul && !isRedirected(flags.dataDir)) return run(flags, reread);
+      const complete = await (await import("../beside-consul.ts")).followConsul(command, flags);
+      return run(complete(flags), (use) => reread((now) => use(complete(now))));
     });
   } catch (error) {
     if (logsToJournal())

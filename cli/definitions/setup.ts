@@ -1,6 +1,6 @@
 /** `heddle init` and `heddle join`. */
 import { type Command, Option } from "commander";
-import { define, publicAddress } from "./options.ts";
+import { besideConsul, define, publicAddress } from "./options.ts";
 
 const epilog = `
 The command needs root, systemd and Heddle's package. It lists its changes first, and you can repeat it at any time.
@@ -16,13 +16,14 @@ export function defineSetup(program: Command): void {
       "heddle init --docker-dns",
       "heddle init --advertise 192.0.2.10 --default-pool 10.72.0.0/16 --dry-run",
       "heddle init --public-address 203.0.113.7 --zone frankfurt",
+      "heddle init --beside-consul",
       "heddle init --restore heddle-20260101T120000Z.snapshot",
     )
       .addOption(
         new Option(
           "--restore <file>",
           "bring back the fabric of this complete backup, instead of creating one; - is standard input",
-        ).conflicts("defaultPool"),
+        ).conflicts(["defaultPool", "besideConsul"]),
       )
       .option(
         "--default-pool <cidr...>",
@@ -79,6 +80,7 @@ function setupOptions(command: Command): Command {
       "speed up established connections with a BPF cache (default: on for a new node, unless its kernel is too old)",
     )
     .option("--no-fast-path", "keep the fast path off, and the host's connection tracking as it is")
+    .option(...besideConsul)
     .option("--dry-run", "print the changes without making them")
     .option("--json", "print JSON")
     .addHelpText("after", epilog);

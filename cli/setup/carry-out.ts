@@ -29,6 +29,7 @@ export interface SetupOptions extends LocationOptions {
   /** Undefined without `--fast-path` and `--no-fast-path`. */
   readonly fastPath?: boolean;
   readonly dockerDns?: boolean;
+  readonly besideConsul?: string | true;
   readonly dryRun?: boolean;
   readonly json?: boolean;
 }

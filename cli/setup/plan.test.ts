@@ -59,6 +59,7 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
   let now = state;
   for (const { kind, target } of changes) {
     const effects: Record<Change["kind"], Partial<State>> = {
+      consul: {},
       secret: { hasAdminToken: true },
       settings: { settings: desiredOf(command, now, advertise), hasNewerSettings: now.status !== undefined },
       store: { hasStore: true },

@@ -51,6 +51,7 @@ export interface Machine {
 
 export interface Change {
   readonly kind:
+    | "consul"
     | "secret"
     | "settings"
     | "store"
@@ -160,7 +161,10 @@ export function planInit(machine: Machine, desired: Settings, store: StoreFacts)
     });
   changes.push(...startWith("init", machine, desired));
   const usesAnonymous =
-    (desired.value("acl") ?? "off") !== "off" && desired.value("acl-token-file") === undefined;
+    (desired.value("acl") ?? "off") !== "off" &&
+    desired.value("acl-token-file") === undefined &&
+    // The anonymous token keeps the rights that it has in Consul.
+    desired.value("beside-consul") === undefined;
   if (usesAnonymous && !store.hasDnsRights)
     changes.push({
       kind: "acl",

@@ -4,6 +4,7 @@ import type { ProcessStatus } from "../../api/index.ts";
 import { type Cidr, cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type HostPort, type HostUses, parseHostPort, printHostPort } from "../../daemon/index.ts";
+import { isMoveFinished, spareOffset } from "../../features/index.ts";
 import { containerDns, uniqueLocalBlock, usedRanges } from "../../host/index.ts";
 import { defineNetwork, drawPool, usesOf } from "../../ipam/index.ts";
 import { drawServiceRanges } from "../../registry/index.ts";
@@ -23,10 +24,21 @@ export function listenersOf(settings: Settings): Readonly<Record<string, HostPor
   const defaults = { grpc: undefined, https: undefined, http: "127.0.0.1:8500", dns: "127.0.0.1:8600" };
   return Object.fromEntries(
     Object.entries(defaults).flatMap(([key, byDefault]) => {
-      const text = settings.value(key) ?? byDefault;
-      return text === undefined ? [] : [[key, parseHostPort(key, text)]];
+      const listener = listenerAt(settings, key, byDefault);
+      return listener ? [[key, listener]] : [];
     }),
   );
+}
+
+/** Returns the spare port while the machine moves from Consul. */
+function listenerAt(settings: Settings, key: string, byDefault?: string): HostPort | undefined {
+  const text = settings.value(key) ?? byDefault;
+  if (text === undefined) return undefined;
+  const { ip, port } = parseHostPort(key, text);
+  const isMoving =
+    settings.value("beside-consul") !== undefined &&
+    !isMoveFinished(settings.value("data-dir") ?? "/var/lib/heddle");
+  return { ip, port: isMoving && key !== "grpc" ? port + spareOffset : port };
 }
 
 export function portsOf(settings: Settings): readonly Resource[] {
@@ -34,7 +46,7 @@ export function portsOf(settings: Settings): readonly Resource[] {
   const port = (protocols: string, address: HostPort | undefined, purpose: string): Resource[] =>
     address ? [{ kind: "port", value: `${protocols} ${printHostPort(address)}`, purpose }] : [];
   // Not among the listeners that must be free, because its address may appear only when Heddle runs.
-  const plainHttp = settings.value("plain-http");
+  const plainHttp = listenerAt(settings, "plain-http");
   const publicAddress = settings.value("public-address");
   const wireguardPort = publicAddress && (settings.value("wireguard-port") ?? publicPortOf(publicAddress));
   const wireguard: Resource = {
@@ -53,11 +65,7 @@ export function portsOf(settings: Settings): readonly Resource[] {
     { kind: "port", value: "UDP 7272", purpose: "probes for direct paths between nodes; optional" },
     ...port("TCP", https, "HTTPS API"),
     ...port("TCP", http, "HTTP API and web page"),
-    ...port(
-      "TCP",
-      plainHttp === undefined ? undefined : parseHostPort("plain-http", plainHttp),
-      "HTTP API without TLS, for containers and other machines",
-    ),
+    ...port("TCP", plainHttp, "HTTP API without TLS, for containers and other machines"),
     ...port("UDP, TCP", dns, "DNS for this host"),
     ...port("UDP, TCP", containerDns, "DNS for containers"),
   ];

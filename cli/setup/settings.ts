@@ -7,7 +7,7 @@ import { type Config, type ConfigEntry, parseConfig } from "../config/parse-conf
 
 /** `server` is `heddle join` with the token of a server. */
 export type SetupCommand = "init" | "join" | "server";
-export type SettingValues = Readonly<Record<string, string | undefined>>;
+export type SettingValues = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 export const labelOf = (command: SetupCommand) =>
   command === "server" ? "`heddle join` for a server" : `\`heddle ${command}\``;
@@ -59,7 +59,7 @@ export class Settings {
    */
   with(command: SetupCommand, values: SettingValues): Settings {
     const changed = Object.entries(values).filter(
-      ([key, value]) => value !== undefined && value !== this.value(key),
+      ([key, value]) => value !== undefined && !this.#has(key, value),
     );
     const [key, value] = changed.find(([key]) => this.isOperators(key)) ?? [];
     if (key !== undefined)
@@ -74,7 +74,7 @@ export class Settings {
     } else if ((this.owner === "join") !== (command === "join"))
       settings = settings.#handOver(this.owner, command);
     for (const [key, value] of Object.entries(values))
-      if (value !== undefined && value !== settings.value(key)) settings = settings.#set(key, value);
+      if (value !== undefined && !settings.#has(key, value)) settings = settings.#set(key, value);
     return settings;
   }
 
@@ -109,7 +109,11 @@ export class Settings {
     return new Settings(this.path, text.replace(endLine(owner), endLine(command)));
   }
 
-  #set(key: string, value: string): Settings {
+  #has(key: string, value: string | readonly string[]): boolean {
+    return [value].flat().join(" ") === this.value(key);
+  }
+
+  #set(key: string, value: string | readonly string[]): Settings {
     const lines = this.text.split("\n");
     const line = this.#entry(key)?.line;
     const at = line === undefined ? this.#block().end : line - 1;

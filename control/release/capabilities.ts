@@ -40,6 +40,7 @@ export interface FabricUse {
   readonly hasEphemeralTokens?: boolean;
   readonly encryptsPublicPaths?: boolean;
   readonly hasLeaseLengths?: boolean;
+  readonly movesFromConsul?: boolean;
   readonly hasTenants?: boolean;
   /** The names of the tenants. */
   readonly tenants?: readonly string[];
@@ -178,6 +179,12 @@ const features = {
     title: "host names as addresses of nodes",
     since: "0.10.0",
     isUsed: (use) => use.nodes?.some(({ hostName }) => hostName !== undefined),
+  },
+  "consul-move": {
+    title: "the move from Consul",
+    since: "0.10.0",
+    isUsed: (use) => use.movesFromConsul,
+    isServerOnly: true,
   },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;

@@ -148,6 +148,12 @@ const ofCapabilities = {
         ({ name }) => `a PUT of /v1/catalog/deregister for node ${name}, or register it with an IP address`,
       ),
   },
+  /** The rollback of a redirected host is refused. An earlier server keeps the record of the move, and ignores it. */
+  "consul-move": {
+    undo: "needless",
+    keys: ["beside-consul"],
+    options: ["consul", "init --beside-consul", "join --beside-consul"],
+  },
 } satisfies Readonly<Record<Capability, WayBack>>;
 
 /** The features that concern one machine, so that no other one needs to know them. */

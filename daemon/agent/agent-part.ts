@@ -12,6 +12,7 @@ import type { ContainerExec } from "../../health/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { KernelFailure } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { HostPort } from "../process/host-port.ts";
 import type { AgentOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
 import type { LocalServer } from "../server/local-server.ts";
@@ -31,6 +32,10 @@ export interface AgentContext extends ProcessContext {
 export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, HostHooks, TenantHooks {
   /** Answers the agent's own requests to its API, with the rights of its token. One part has this hook. */
   readonly api?: ApiHandler;
+  /** Stands in front of the API on TCP. At most one part has this hook, and it precedes the part `http`. */
+  readonly aroundApi?: (handle: ApiHandler) => ApiHandler;
+  /** Opens each TCP listener of the API a second time, at another address. The part with `api` has this hook. */
+  listenAlso?(addressFor: (listener: HostPort) => HostPort): Promise<void>;
   /** Adds backends to the routes about this process. Parts with this hook precede the part `http`. */
   readonly localApi?: Partial<LocalBackend>;
   /** Runs the command of a check in a container. At most one part has this hook, and it precedes the part `registrations`. */

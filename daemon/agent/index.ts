@@ -42,6 +42,7 @@ export { observationsPart } from "./observations/part.ts";
 export type { OwnRecords } from "./own-records/own-records.ts";
 export { ownRecordsPart } from "./own-records/part.ts";
 export { registrationsPart } from "./registrations/part.ts";
+export type { Registrations } from "./registrations/registrations.ts";
 export { releasesPart, reportedServers } from "./releases/part.ts";
 export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";

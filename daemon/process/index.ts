@@ -50,3 +50,4 @@ export {
   unreachedShare,
 } from "./status/shares.ts";
 export type { Teardown } from "./teardown.ts";
+export { version } from "./version.ts";

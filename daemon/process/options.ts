@@ -144,6 +144,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly zone: string;
   /** A further address for the API in plain text, which serves clients only while the ACLs deny by default. */
   readonly plainHttp?: HostPort;
+  /** The site moves from Consul, which still has its ports. The listeners above have spare ones. */
+  readonly isBesideConsul?: boolean;
   readonly dns: HostPort;
   /** Resolvers for other names; default: those in /etc/resolv.conf. The list may change while the process runs. */
   readonly upstream?: readonly NameServer[];

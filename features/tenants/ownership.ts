@@ -262,6 +262,7 @@ export const ownedKinds = [
       "acl/policy-names/",
       "bgp/peers/",
       "cluster-policies/",
+      "consul-move/",
       "federation/links/",
       "ipam/given-up/",
       "ipam/lease-lengths",
@@ -286,7 +287,7 @@ export const ownedKinds = [
       "trust/server-tokens/",
       "views/",
     ],
-    tables: ["heddle_etcd"],
+    tables: ["heddle_etcd", "heddle_consul"],
   },
 ] as const satisfies readonly OwnedKind[];
 

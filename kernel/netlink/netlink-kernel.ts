@@ -22,6 +22,7 @@ import type {
   PacketPortOptions,
   RoutePath,
   RouteQuery,
+  TcpConnection,
   TimedElement,
 } from "../kernel.ts";
 import { type NetnsHandle, openNetns, withinNetns } from "../libc/netns.ts";
@@ -299,6 +300,14 @@ export class NetlinkKernel implements Kernel {
 
   async tcpEntries() {
     return (await import("../conntrack/tcp-entries.ts")).tcpEntries(() => this.#netfilterSocket());
+  }
+
+  async resetConnections(isChosen: (connection: TcpConnection) => boolean): Promise<void> {
+    const { resetConnections, sockDiagProtocol } = await import("../sockets/reset-connections.ts");
+    resetConnections(
+      this.#within(() => new NetlinkSocket(openChannel(sockDiagProtocol))),
+      isChosen,
+    );
   }
 
   #netfilterSocket(): NetlinkSocket {

@@ -65,10 +65,7 @@ export function takeOver(listings: Listings, script: Script): readonly Script[] 
   const formerSets = sets.filter((set) => !isWanted(set));
   // A packet inside the former rules must find all their sets unchanged, so a set that goes is emptied only afterwards.
   const isRefilled = (set: Named) => isWanted(set) && !numberedSet.test(set.path);
-  const switched = [
-    ...chains.filter((chain) => chain.isBase || isWanted(chain)),
-    ...sets.filter(isRefilled),
-  ];
+  const switched = [...chains.filter((chain) => chain.isBase || isWanted(chain)), ...sets.filter(isRefilled)];
   return [
     lines(isUnused),
     [...each("flush", switched), ...lines((command) => !isUnused(command))],

@@ -1,5 +1,5 @@
 /**
- * Programs that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik, a current Compose and actionlint. They come from the folder that
+ * Programs that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Consul, Traefik, a current Compose and actionlint. They come from the folder that
  * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into the cache (1.2 GB).
  *
  * `test/prerequisites.ts` finds the calls of `programs` in a test and its tools, so write the names as literals.
@@ -22,6 +22,7 @@ const packageOf = {
   coredns: "coredns=1.8.4",
   helm: "kubernetes-helm=4.2.0",
   nomad: "nomad=1.11.3",
+  consul: "consul=1.7.3",
   traefik: "traefik=3.7.1",
   "docker-compose": "docker-compose=5.5.1",
   actionlint: "actionlint=1.7.12",

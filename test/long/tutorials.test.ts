@@ -8,7 +8,7 @@ import { projectRoot } from "../rules/source-files.ts";
 const reader = new Reader();
 
 /** These pages need further programs, and have test files of their own. */
-const apart = ["analytics.md", "compose.md"];
+const apart = ["analytics.md", "compose.md", "from-consul.md"];
 
 test.each(readdirSync(join(projectRoot, "docs/tutorials")).filter((page) => !apart.includes(page)))(
   "the commands of %s print what it shows",

@@ -19,6 +19,7 @@ const unguarded: Readonly<Record<string, readonly string[]>> = {
     "control/grpc/grpc-client.ts",
     "daemon/server/replication/member/disk-watch.ts",
     "daemon/server/replication/member/peer-port.ts",
+    "features/consul-move/host/local-consul.ts",
     "features/kubernetes/client/transport.ts",
     "host/doctor/host-view.ts",
     "kernel/nft/nft-session.ts",

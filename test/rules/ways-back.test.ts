@@ -75,6 +75,6 @@ test("a capability has steps exactly if the status can report it as used", () =>
   const differing = capabilities.filter(
     (each) => (waysBack[each].undo === "needless") === !!featureOf(each).isUsed,
   );
-  // Only a request uses it.
-  expect(differing).toEqual(["lease-lengths"]);
+  // Only a request uses these.
+  expect(differing).toEqual(["lease-lengths", "consul-move"]);
 });

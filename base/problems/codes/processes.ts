@@ -2,6 +2,12 @@
 export const processProblems = {
   /** The configuration could not be reloaded, or a part of it is ignored. */
   "configuration-ignored": {},
+  /** A host cannot carry out its part of a move from Consul, or does not know which side is the authority. */
+  "consul-move-stuck": {},
+  /** A service or check of the host's Consul agent cannot be copied, which prevents the switch. */
+  "consul-copy-incomplete": {},
+  /** A client has changed Consul's keys after the switch to Heddle. */
+  "consul-written-after-switch": {},
   /** A feature is in use that the release of some process lacks. */
   "release-lacks-feature": {},
   /** The process recently ran out of file descriptors. */

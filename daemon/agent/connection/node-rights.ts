@@ -127,6 +127,15 @@ export class NodeRights {
     return pending;
   }
 
+  /** Asks for the own rights now, because `follow` learns only after a pause that an unknown token has appeared. */
+  async refresh(): Promise<void> {
+    const secret = this.#options.ownToken.current;
+    const response = this.#beside
+      ? undefined
+      : await this.#request(secret, "", AbortSignal.timeout(this.#answerMs()));
+    if (response?.status === 200) await this.#store(parse(response), secret);
+  }
+
   /** Keeps the rights up to date until `close`; never rejects. */
   async follow(): Promise<void> {
     const { signal } = this.#ending;

@@ -5,7 +5,7 @@
  */
 
 import { type ComponentStatus, type Metric, problemRows, statusRow } from "../../../api/index.ts";
-import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { faultOf, isFabricError, prefixed } from "../../../base/errors/index.ts";
@@ -30,8 +30,9 @@ import {
   type Neighbours,
   type TlsOptions,
 } from "../../../dns/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
-import { type HostPort, printHostPort } from "../../process/host-port.ts";
+import { type HostPort, isWildcard, printHostPort } from "../../process/host-port.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import type { AnswerOptions } from "../../process/options.ts";
@@ -55,6 +56,7 @@ export interface DnsServiceOptions {
   /** Servers of the fabric, the connected one first. */
   readonly servers: () => readonly FabricServer[];
   readonly clock: Clock;
+  readonly kernel: Pick<Kernel, "addresses" | "events">;
   readonly datacenter: string;
   /** The domains of Consul's names. Default: those that every fabric has. */
   readonly domains?: readonly string[];
@@ -84,10 +86,17 @@ const gatewayListen = { ip: gateway4, port: 53 } as const;
 const untilJoined = `${printHostPort(gatewayListen)} opens when the node has joined`;
 const retryMs = 2000;
 
+/** A wildcard stands for several listeners, and the status describes that on loopback. */
+function firstAddress(listen: HostPort): HostPort {
+  return isWildcard(listen) ? { ip: parseIp("127.0.0.1"), port: listen.port } : listen;
+}
+
 export class DnsService {
   readonly #options: DnsServiceOptions;
   readonly #watch = new LoopWatch();
   readonly #host: DnsServer;
+  #further: { readonly server: DnsServer; readonly address: HostPort } | undefined;
+  readonly #closers: (() => Promise<void>)[] = [];
   #gateway: DnsServer | undefined;
   #gatewayProblem: unknown = untilJoined;
   #retry: Timer | undefined;
@@ -97,12 +106,13 @@ export class DnsService {
     const names = new DnsService(options);
     await names.#host.start();
     teardown.add("DNS", () => names.#stop());
+    await names.#spread(options.listen);
     return names;
   }
 
   private constructor(options: DnsServiceOptions) {
     this.#options = options;
-    this.#host = this.#server(options.listen);
+    this.#host = this.#server(firstAddress(options.listen));
   }
 
   /** Explains an answer of the host's listener; the containers' one answers the same. */
@@ -116,8 +126,9 @@ export class DnsService {
   }
 
   components(): readonly ComponentStatus[] {
-    const { listen, nameCount } = this.#options;
-    const host = this.#host.stats();
+    const { nameCount } = this.#options;
+    const listen = this.#further?.address ?? this.#options.listen;
+    const host = (this.#further?.server ?? this.#host).stats();
     const containers = this.#gateway?.stats();
     const failing = [host, containers].flatMap((stats) => stats?.forward.failing ?? []);
     const { upstreams } = host.forward;
@@ -156,10 +167,10 @@ export class DnsService {
   }
 
   metrics(): readonly Metric[] {
-    return dnsMetrics({ host: this.#host, containers: this.#gateway });
+    return dnsMetrics({ host: this.#further?.server ?? this.#host, containers: this.#gateway });
   }
 
-  #server(listen: HostPort): DnsServer {
+  #server(listen: HostPort, hasTls = true): DnsServer {
     const {
       catalog,
       clock,
@@ -197,7 +208,7 @@ export class DnsService {
         ...(isLoopback(listen.ip) && { udpBytesMax: dnsLimitDefaults.loopbackUdpBytesMax }),
         ...this.#options.limits,
       },
-      ...(dnsTls && { tls: dnsTls }),
+      ...(dnsTls && hasTls && { tls: dnsTls }),
       forward: {
         // A container in the host's network sends from the address that it asks.
         allowed: (client) =>
@@ -212,6 +223,24 @@ export class DnsService {
       },
       log: (level, message, details) => log[level](details, `dns: ${message}`),
     });
+  }
+
+  /** Opens the host's listener a second time, at another address. @throws DNS_LISTEN */
+  async listenAlso(address: HostPort): Promise<void> {
+    const server = this.#server(firstAddress(address), false);
+    await server.start();
+    if (this.#stopped) return server.stop();
+    this.#further = { server, address };
+    await this.#spread(address);
+  }
+
+  async #spread(wildcard: HostPort): Promise<void> {
+    if (!isWildcard(wildcard)) return;
+    const { kernel, clock } = this.#options;
+    const { listenOnEveryAddress } = await import("./every-address.ts");
+    const taken = [firstAddress(wildcard), gatewayListen];
+    const serverAt = (address: HostPort) => this.#server(address, false);
+    this.#closers.push(await listenOnEveryAddress({ wildcard, taken, kernel, clock, serverAt }));
   }
 
   /** Listens on the containers' gateway address, now or as soon as it is available. */
@@ -235,8 +264,9 @@ export class DnsService {
 
   async #stop(): Promise<void> {
     this.#stopped = true;
+    for (const close of this.#closers) await close();
     this.#retry?.cancel();
-    await Promise.all([this.#host.stop(), this.#gateway?.stop()]);
+    await Promise.all([this.#host.stop(), this.#gateway?.stop(), this.#further?.server.stop()]);
   }
 }
 

@@ -120,6 +120,7 @@ export const dnsPart = agentPart({
         whyAllHidden: watchHiddenNames(rights.own, context),
         nameCount: () => views.size,
         clock,
+        kernel: context.kernel,
         datacenter,
         domains: fabricDomains(options.dnsDomains),
         node: node.name,

@@ -1,7 +1,8 @@
 /** The part that serves the HTTP API, with the status and the metrics of all parts. `heddle up` adds its server's. */
 import { join } from "node:path";
-import type { ApiOptions, LocalBackend } from "../../../api/index.ts";
+import type { ApiHandler, ApiOptions, LocalBackend } from "../../../api/index.ts";
 import { controlClientLimits, joinNames, namesOfNode, ownNodeAddress } from "../../../control/index.ts";
+import type { HostPort } from "../../process/host-port.ts";
 import { serverIssuer, serverNames } from "../../process/http/fabric-issuer.ts";
 import { forwardTo, sharingCalls } from "../../process/http/forwarding.ts";
 import { apiHandlers, listenHttp } from "../../process/http/listen-http.ts";
@@ -9,6 +10,7 @@ import { apiSockets, controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { limitedClientsRows } from "../../process/status/limited-clients.ts";
 import { inStatusOrder } from "../../process/status-order.ts";
+import { startOrUnwind, type Teardown } from "../../process/teardown.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
 import { agentIssuer, followingAddress } from "../connection/certificate-issuer.ts";
@@ -136,17 +138,41 @@ export const httpPart = agentPart({
         });
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
-    const further =
-      options.plainHttp &&
-      new (await import("./plain-http.ts")).PlainHttp(
-        options.plainHttp,
-        rights.ofRequest,
-        clock,
-        server?.api,
+    const [around = (handle: ApiHandler) => handle] = parts.earlier("aroundApi");
+    const listen = async (
+      addressFor: (listener: HostPort) => HostPort,
+      files: readonly string[],
+      own: Teardown,
+    ) => {
+      const { http, https, plainHttp } = options;
+      const further =
+        plainHttp &&
+        new (await import("./plain-http.ts")).PlainHttp(
+          addressFor(plainHttp),
+          rights.ofRequest,
+          clock,
+          server?.api,
+        );
+      await listenHttp(
+        { ...handlers, tcp: around(handlers.tcp) },
+        {
+          ...options,
+          http: addressFor(http),
+          ...(https && { https: { ...https, listen: addressFor(https.listen) } }),
+        },
+        { names: names().names, sockets: files, fabric, further },
+        own,
       );
-    await listenHttp(handlers, options, { names: names().names, sockets, fabric, further }, teardown);
+      return further;
+    };
+    let further = await listen((address) => address, sockets, teardown);
     return {
       api: handlers.tcp,
+      listenAlso: (addressFor) =>
+        startOrUnwind(async (own) => {
+          further = await listen(addressFor, [], own);
+          teardown.add("further listeners", () => own.stop(log));
+        }),
       status: async () => [
         ...(further ? [await further.status()] : []),
         ...(await limitedClientsRows(clock, rights.ofRequest)),

@@ -10,6 +10,7 @@ import { FabricError, messageOf, prefixed } from "../../../base/errors/index.ts"
 import { problemOfFault } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import {
+  type Check,
   type CheckDefinition,
   type ContainerExec,
   HealthRunner,
@@ -24,6 +25,7 @@ import type { Log } from "../../process/log.ts";
 import { aliasSource } from "./aliases.ts";
 import { defendedRegistrations } from "./defended-registrations.ts";
 import { DefinitionFolder } from "./definition-folder.ts";
+import type { Subject } from "./plan-definitions.ts";
 import { removePlantedRecords } from "./planted-records.ts";
 
 export interface RegistrationsOptions {
@@ -56,6 +58,10 @@ export interface Registrations {
   readonly onRefused: (refused: ReadonlyMap<string, FabricError>) => void;
   /** Returns the services that the server has left out of the catalog, by ID. */
   readonly refused: () => ReadonlyMap<string, FabricError>;
+  /** Returns the definition file of a registration, if it has one. */
+  readonly fileOf: (subject: Subject) => string | undefined;
+  /** Throws if this node would refuse a client's check. */
+  readonly assertAccepts: (check: Check) => void;
   components(): readonly ComponentStatus[];
   close(): Promise<void>;
 }
@@ -144,6 +150,8 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
       refused = current;
     },
     refused: () => refused,
+    fileOf: (subject) => files?.fileOf(subject),
+    assertAccepts: (check) => runner.assertAccepts(check),
     components: () => [
       ...syncComponents(syncFailure, refused),
       ...unusableComponents(state),

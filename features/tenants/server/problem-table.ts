@@ -227,6 +227,9 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "host-container-probes": losesPackets,
 
   "configuration-ignored": nothing,
+  "consul-move-stuck": nothing,
+  "consul-copy-incomplete": nothing,
+  "consul-written-after-switch": nothing,
   "release-lacks-feature": nothing,
   "descriptors-exhausted": nothing,
   "watchers-refused": nothing,

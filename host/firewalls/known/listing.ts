@@ -34,7 +34,8 @@ export interface ListedTable {
 
 export type Objects = Readonly<Record<string, Json>>;
 
-const own = /^(?:inet|bridge) heddle(?:_(?:services|policy|ended|conntrack|fast_path|peers|etcd|own_dns))?$/;
+const own =
+  /^(?:inet|bridge) heddle(?:_(?:consul|services|policy|ended|conntrack|fast_path|peers|etcd|own_dns))?$/;
 /**
  * A ruleset with more chains is listed table by table, and such a table chain by chain, because kube-proxy keeps a few filters among
  * thousands of chains for NAT.

@@ -173,6 +173,7 @@ const sections: readonly Section[] = [
   { heading: "render", folder: "render/", names: ["renderLimits"] },
   { heading: "round trips", folder: "base/", names: ["roundTripLimits"] },
   { heading: "store", folder: "store/", names: ["defaultStoreLimits"] },
+  { heading: "move from Consul", folder: "features/consul-move/", names: ["consulMoveLimits"] },
   { heading: "store: consul", folder: "store/", names: ["consulLimits"] },
   { heading: "store: etcd", folder: "store/", names: ["etcdLimits"] },
 ];

@@ -1,0 +1,97 @@
+/** `heddle consul import | redirect | switch | finish`. The server of this host does the work, also if the command is interrupted. */
+import { formatDuration, formatNumber, someOf } from "../../base/text/index.ts";
+import type { ConsulMoveOutcome as Outcome } from "../../features/index.ts";
+import { connectServer } from "../connection.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+import { table } from "../table.ts";
+
+const timeoutMs = 3600_000;
+const namedMax = 8;
+
+interface MoveOptions extends RemoteOptions {
+  readonly dryRun?: boolean;
+  readonly force?: boolean;
+}
+
+export async function importFromConsul(options: MoveOptions): Promise<void> {
+  const { dryRun = false, force = false } = options;
+  const outcome = await run(options, "import", { dryRun, force });
+  const next = outcome.losses.length > 0 ? "`heddle consul switch --force`" : "`heddle consul switch`";
+  report(
+    options,
+    outcome,
+    `Consul is still the authority, and the agents keep copying their registrations. Next, run ${next}.`,
+  );
+}
+
+export async function redirect(
+  nodes: readonly string[],
+  options: RemoteOptions & { readonly off?: boolean },
+) {
+  const outcome = await run(options, "redirect", { nodes, off: options.off ?? false });
+  const { redirected } = outcome;
+  print(options, outcome, () =>
+    redirected.length === 0
+      ? "No host is redirected, so all clients reach Consul itself."
+      : `On ${someOf(redirected, namedMax)}, Heddle answers DNS and passes HTTP on to Consul.`,
+  );
+}
+
+export async function switchSides(options: MoveOptions & { readonly back?: boolean }): Promise<void> {
+  const { dryRun = false, force = false, back = false } = options;
+  const outcome = await run(options, "switch", { dryRun, force, back });
+  const { stage, heldMs } = outcome;
+  const waited = heldMs === undefined ? "" : ` Requests waited for at most ${formatDuration(heldMs)}.`;
+  const next = {
+    beside: "The hosts still pass requests on to it; `heddle consul redirect --off` ends that.",
+    switched:
+      "Next, stop and disable Consul on all hosts, and run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.",
+  };
+  const result =
+    stage === "beside"
+      ? `Consul is the authority.${waited}\n${next.beside}`
+      : `Heddle is the authority.${waited}\n${next.switched}`;
+  report(options, outcome, stage === "finished" ? "The move is finished." : result);
+}
+
+export async function finish(options: RemoteOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
+  const outcome = await run(options, "finish", { withoutSwitch: options.withoutSwitch ?? false });
+  print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
+}
+
+function run(options: RemoteOptions, name: string, body: object): Promise<Outcome> {
+  return connectServer({ ...options, timeoutMs }).json("POST", `/v1/heddle/consul/${name}`, body);
+}
+
+function report(options: MoveOptions, outcome: Outcome, conclusion: string): void {
+  const { differences, obstacles, losses, heldMs } = outcome;
+  const actions = ["create", "change", "delete"] as const;
+  const rows = differences.map(({ kind, counts, same }) => [
+    kind,
+    ...[...actions.map((action) => counts[action]), same].map(formatNumber),
+  ]);
+  const names = differences.flatMap((difference) =>
+    actions.flatMap((action) => {
+      const total = difference.counts[action];
+      return total > 0 ? `${action} ${difference.kind}: ${someOf(difference[action], namedMax, total)}` : [];
+    }),
+  );
+  const listed = (title: string, lines: readonly string[]) =>
+    lines.length > 0 && [title, ...lines.map((line) => `- ${line}`)].join("\n");
+  const estimate = heldMs === undefined ? "" : `Requests would wait for about ${formatDuration(heldMs)}. `;
+  print(options, outcome, () =>
+    [
+      rows.length > 0 && table(["KIND", "CREATE", "CHANGE", "DELETE", "SAME"], rows),
+      options.dryRun && names.join("\n"),
+      listed("This does not move:", losses),
+      listed("This prevents the switch:", obstacles),
+      options.dryRun && rows.length > 0
+        ? `${estimate}This was a dry run, which changed nothing.`
+        : conclusion,
+    ]
+      .filter(Boolean)
+      .join("\n\n"),
+  );
+  if (options.dryRun && obstacles.length > 0) process.exitCode = 1;
+}

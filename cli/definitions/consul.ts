@@ -1,0 +1,72 @@
+/** `heddle consul`. */
+import type { Command } from "commander";
+import { define, remote } from "./options.ts";
+
+const commands = () => import("../commands/consul.ts");
+const dryRun = [
+  "--dry-run",
+  "list the differences, the obstacles and all that does not move, and change nothing",
+] as const;
+
+export function defineConsul(program: Command): void {
+  const consul = define(
+    program,
+    "consul",
+    "move a running Consul site to Heddle; run these commands on a server that has --beside-consul",
+    "heddle consul import --dry-run",
+    "heddle consul switch",
+  );
+  remote(
+    define(
+      consul,
+      "import",
+      "copy keys, ACLs, queries, external nodes and the agents' registrations from Consul; it can be repeated",
+      "heddle consul import --dry-run",
+      "heddle consul import",
+    ),
+  )
+    .option(...dryRun)
+    .option(
+      "--force",
+      "also replace keys that this fabric had before, and delete after an empty or older answer",
+    )
+    .action(async (options) => (await commands()).importFromConsul(options));
+  remote(
+    define(
+      consul,
+      "redirect",
+      "try hosts before the switch: Heddle answers their DNS, and passes their HTTP on to Consul",
+      "heddle consul redirect web1 web2",
+      "heddle consul redirect --off",
+    ),
+  )
+    .argument("[nodes...]", "names of the nodes (default: all)")
+    .option("--off", "give the clients back to Consul's own ports")
+    .action(async (nodes, options) => (await commands()).redirect(nodes, options));
+  remote(
+    define(
+      consul,
+      "switch",
+      "make Heddle the authority on all hosts together; clients keep their tokens, sessions and locks",
+      "heddle consul switch",
+      "heddle consul switch --back",
+    ),
+  )
+    .option("--back", "make Consul the authority again, with all that was written meanwhile")
+    .option(...dryRun)
+    .option("--force", "switch although something does not move; implies the --force of import")
+    .action(async (options) => (await commands()).switchSides(options));
+  remote(
+    define(
+      consul,
+      "finish",
+      "end the move after Consul has stopped on all hosts: Heddle takes its ports, and there is no way back",
+      "heddle consul finish",
+    ),
+  )
+    .option(
+      "--without-switch",
+      "take the last import as Consul's final state; later writes and all locks are lost",
+    )
+    .action(async (options) => (await commands()).finish(options));
+}

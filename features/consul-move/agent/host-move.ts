@@ -1,0 +1,271 @@
+/**
+ * Keeps this host in the stage that the servers have recorded. Each pass reads the order, and then carries it out.
+ *
+ * Always holds: the hold is on the disk before the host confirms it, and only an order of a later round ends it. A host that
+ * reaches no server therefore stays where it is, and never guesses.
+ */
+import { execFile } from "node:child_process";
+import { existsSync, rmSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import type { ComponentStatus } from "../../../api/index.ts";
+import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
+import type { Log } from "../../../daemon/process/index.ts";
+import { type ConsulSettings, readSettings } from "../host/consul-settings.ts";
+import type { LocalConsul } from "../host/local-consul.ts";
+import type { MoveFiles, Progress } from "../host/move-files.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { type HostReport, isAhead, isHeld, type Order } from "../messages.ts";
+import { readRegistrations } from "./consul-registrations.ts";
+import type { Gate } from "./gate.ts";
+import {
+  carryOut,
+  failingOnlyHere,
+  type OwnRegistrations,
+  planImport,
+  type RegistrationsPlan,
+} from "./import-registrations.ts";
+import { moveRow } from "./move-row.ts";
+import type { Redirect } from "./redirect.ts";
+import { planReturn } from "./return-registrations.ts";
+
+const { followEveryMs, heldFollowEveryMs, holdMaxMs, holdGraceMs, findingsMax } = consulMoveLimits;
+
+export interface HostMoveOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly files: MoveFiles;
+  readonly settings: ConsulSettings;
+  readonly consul: () => LocalConsul;
+  readonly gate: Gate;
+  readonly redirect: Redirect;
+  readonly registrations: OwnRegistrations;
+  /** Resolves when the servers have this node's registrations, and DNS has the rights of its token. */
+  readonly flush: () => Promise<unknown>;
+  /** Returns undefined if no server answers in time. */
+  readonly readOrder: () => Promise<Order | undefined>;
+  /** Listens on Consul's addresses. It can be repeated after a failure. */
+  readonly takePorts: () => Promise<void>;
+}
+
+export class HostMove {
+  readonly #options: HostMoveOptions;
+  readonly #runner: Runner;
+  #progress: Progress;
+  #order: Order | undefined;
+  /** The round whose order is carried out. */
+  #doneRound: number | undefined;
+  #failure: unknown;
+  #heldUntilMs = 0;
+  #copiedAtMs = Number.NEGATIVE_INFINITY;
+  /** The obstacles of the last copy, and those that the one before had too. A change in Consul can cause a single one. */
+  #obstacles = { last: [] as readonly string[], lasting: [] as readonly string[] };
+
+  constructor(options: HostMoveOptions) {
+    this.#options = options;
+    this.#progress = options.files.progress();
+    this.#setGate(holdMaxMs);
+    this.#runner = new Runner({
+      action: "follow the move from Consul",
+      clock: options.clock,
+      intervalMs: followEveryMs,
+      hasOwnStatus: true,
+      pass: () => this.#pass(),
+      onFailure: (error) => {
+        if (messageOf(error) !== messageOf(this.#failure))
+          options.log.warn({ error }, "follow the move from Consul");
+        this.#failure = error;
+      },
+    });
+  }
+
+  catchUp(): void {
+    this.#runner.request();
+  }
+
+  close(): Promise<void> {
+    return this.#runner.close();
+  }
+
+  async report(isSurvey: boolean): Promise<HostReport> {
+    this.#runner.request();
+    await this.#runner.caughtUp();
+    const { stage, round } = this.#progress;
+    const why = this.#failure === undefined ? "it has not finished yet" : messageOf(this.#failure);
+    const pending = this.#doneRound === round ? undefined : why;
+    return { stage, round, pending, survey: isSurvey ? await this.#survey() : undefined };
+  }
+
+  row(): ComponentStatus {
+    const { clock, redirect } = this.#options;
+    return moveRow({
+      ...this.#progress,
+      isRedirected: redirect.isOn,
+      wasAborted: this.#order?.wasAborted ?? false,
+      isOverdue: clock.monotonicMs() > this.#heldUntilMs,
+      isAhead: this.#order !== undefined && isAhead(this.#progress, this.#order),
+      failure: this.#failure === undefined ? undefined : faultOf(this.#failure),
+      obstacles: this.#progress.stage === "beside" ? this.#obstacles.lasting : [],
+    });
+  }
+
+  async #pass(): Promise<void> {
+    const { redirect, readOrder } = this.#options;
+    try {
+      await redirect.restore();
+      const order = await readOrder();
+      this.#order = order ?? this.#order;
+      if (order && !isAhead(this.#progress, order)) await this.#follow(order);
+      this.#failure = undefined;
+    } finally {
+      if (isHeld(this.#progress.stage)) this.#runner.requestIn(heldFollowEveryMs);
+    }
+  }
+
+  async #follow(order: Order): Promise<void> {
+    const { stage, round, holdMs } = order;
+    const { gate, redirect, clock, flush } = this.#options;
+    if (this.#progress.stage === "beside" && stage !== "beside" && stage !== "switching")
+      await this.#joinLate(stage);
+    if (round !== this.#progress.round) {
+      this.#options.log.info({ stage, round }, "the move from Consul has a new order");
+      this.#enter({ ...this.#progress, stage, round }, holdMs);
+    }
+    const isNew = this.#doneRound !== round;
+    if (stage === "beside") {
+      const isDue = round > 0 && (isNew || clock.monotonicMs() - this.#copiedAtMs >= followEveryMs / 2);
+      // The way out must not depend on Consul.
+      if (!order.isRedirected) await this.#setRedirect(false);
+      if (isDue) await this.#copy("import");
+      if (isDue && isNew) await flush();
+      if (order.isRedirected) await this.#setRedirect(true);
+    } else if (isHeld(stage) && isNew) {
+      await redirect.turnOn();
+      while (!gate.isDrained) {
+        if (clock.monotonicMs() > this.#heldUntilMs - holdGraceMs)
+          throw stuck("a write is still in progress");
+        await clock.sleep(1);
+      }
+      const [obstacle] = await this.#copy(stage === "switching" ? "import" : "return");
+      if (obstacle) throw stuck(obstacle);
+      await flush();
+    } else if (stage === "switched") await redirect.turnOn();
+    else if (stage === "finished" && isNew) await this.#finish();
+    this.#doneRound = round;
+  }
+
+  /** A host that was away during the switch brings its registrations, as far as its Consul still has them. */
+  async #joinLate(stage: Order["stage"]): Promise<void> {
+    if (stage !== "finished") await this.#setRedirect(true, () => this.#options.gate.hold(holdGraceMs));
+    await this.#copy("import").catch(() => undefined);
+  }
+
+  #enter(progress: Progress, holdMs: number): void {
+    this.#options.files.write("progress", progress);
+    this.#progress = progress;
+    this.#setGate(holdMs);
+  }
+
+  #setGate(holdMs = 0): void {
+    const { gate, redirect, clock } = this.#options;
+    const { stage } = this.#progress;
+    if (isHeld(stage)) {
+      this.#heldUntilMs = clock.monotonicMs() + holdMs + holdGraceMs;
+      gate.hold(holdMs + holdGraceMs);
+    } else if (stage !== "beside") gate.open("heddle");
+    else gate.open(redirect.isOn ? "consul" : "preview");
+  }
+
+  async #setRedirect(isOn: boolean, prepare = () => this.#options.gate.open("consul")): Promise<void> {
+    const { gate, redirect } = this.#options;
+    if (isOn) {
+      prepare();
+      return redirect.turnOn();
+    }
+    try {
+      await redirect.turnOff(() => gate.drain());
+    } finally {
+      this.#setGate();
+    }
+  }
+
+  /** Returns the obstacles. */
+  async #copy(direction: "import" | "return"): Promise<readonly string[]> {
+    const { files, clock } = this.#options;
+    const { plan } = await this.#plan(direction);
+    const save = (subjects: readonly string[]) => {
+      const progress = { ...this.#progress, copied: [...new Set(subjects)].sort() };
+      if (!isDeepStrictEqual(progress, this.#progress)) files.write("progress", progress);
+      this.#progress = progress;
+    };
+    // Recorded first, so that a kill leaves no copy that is never removed.
+    save([...this.#progress.copied, ...plan.copied]);
+    const failures = await carryOut(plan);
+    if (failures.length === 0) save(plan.copied);
+    const last = [...plan.obstacles, ...failures];
+    this.#obstacles = { last, lasting: last.filter((each) => this.#obstacles.last.includes(each)) };
+    this.#copiedAtMs = clock.monotonicMs();
+    return last;
+  }
+
+  async #plan(
+    direction: "import" | "return",
+  ): Promise<{ plan: RegistrationsPlan; failing: readonly string[] }> {
+    const { consul, settings, registrations } = this.#options;
+    const found = await readRegistrations(consul(), settings.dataDir);
+    const { copied } = this.#progress;
+    return direction === "import"
+      ? { plan: planImport(found, registrations, copied), failing: failingOnlyHere(found, registrations) }
+      : { plan: planReturn(consul(), found, registrations, copied), failing: [] };
+  }
+
+  async #survey(): Promise<NonNullable<HostReport["survey"]>> {
+    const { consul, settings } = this.#options;
+    const isImport = this.#progress.stage === "beside";
+    const state = { isConsulUp: await consul().isListening(), isConsulEnabled: await isConsulEnabled() };
+    try {
+      const { plan, failing } = await this.#plan(isImport ? "import" : "return");
+      const now = await readSettings(consul());
+      const isChanged = !isDeepStrictEqual({ ...now, losses: [] }, { ...settings, losses: [] });
+      const obstacles = [...(isChanged ? [changedSettings] : []), ...plan.obstacles];
+      if (isImport) obstacles.push(...this.#obstacles.lasting.filter((each) => !obstacles.includes(each)));
+      const losses = [...(isImport ? now.losses : []), ...plan.losses, ...failing];
+      const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
+      return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: some(losses) };
+    } catch (error) {
+      return { ...state, differences: [], obstacles: [messageOf(error)], losses: [] };
+    }
+  }
+
+  /** The mark comes last, because a start that finds it expects no redirect. */
+  async #finish(): Promise<void> {
+    const { files, takePorts } = this.#options;
+    if (existsSync(files.paths.finished)) return;
+    await takePorts().catch((cause: unknown) => {
+      throw new FabricError("MOVE_REFUSED", `take Consul's ports: ${faultOf(cause).summary}`, {
+        fix: "stop and disable Consul on this host",
+        cause,
+      });
+    });
+    await this.#setRedirect(false);
+    files.write("finished", "");
+    rmSync(files.paths.access, { force: true });
+  }
+}
+
+const changedSettings =
+  "Consul's settings have changed since Heddle read them; end the redirect of this host, and repeat its set-up";
+
+function stuck(why: string): FabricError {
+  return new FabricError("MOVE_ABORTED", `prepare the switch: ${why}`);
+}
+
+/** An enabled Consul would take its ports again at the next boot. */
+function isConsulEnabled(): Promise<boolean> {
+  if (!existsSync("/run/systemd/system")) return Promise.resolve(false);
+  return new Promise((resolve) =>
+    execFile("systemctl", ["is-enabled", "consul.service"], { timeout: 2000 }, (_, stdout) =>
+      resolve(stdout.trim() === "enabled"),
+    ),
+  );
+}

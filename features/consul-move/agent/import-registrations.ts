@@ -1,0 +1,170 @@
+/**
+ * Makes the registrations of this agent equal to those of its Consul agent.
+ *
+ * Always holds: a service is copied only with all its checks, because it would look healthy without one. An entry is removed only
+ * if an earlier copy has created it, and both Consul's API and its data directory lack it.
+ */
+import { messageOf } from "../../../base/errors/index.ts";
+import type { Registrations } from "../../../daemon/agent/index.ts";
+import { type CheckDefinition, registrarMeta, tagOverrideWarning } from "../../../registry/index.ts";
+import { isSame } from "../consul-api.ts";
+import { type Difference, type Findings, noDifference } from "../messages.ts";
+import type { ConsulCheck, ConsulRegistrations } from "./consul-registrations.ts";
+import { checkJson, serviceJson } from "./definition-json.ts";
+
+export type OwnRegistrations = Pick<Registrations, "state" | "backend" | "fileOf" | "assertAccepts">;
+
+export interface RegistrationsPlan extends Findings {
+  readonly differences: Difference[];
+  /** The entries that are on both sides after the steps, as `service ID` and `check ID`. */
+  readonly copied: string[];
+  readonly steps: { readonly subject: string; readonly run: () => Promise<unknown> }[];
+}
+
+export function emptyPlan() {
+  const services = noDifference("service");
+  const checks = noDifference("check");
+  const plan: RegistrationsPlan = {
+    differences: [services, checks],
+    obstacles: [],
+    losses: [],
+    copied: [],
+    steps: [],
+  };
+  return { plan, services, checks };
+}
+
+/** Counts an entry, and returns true if it must be written. */
+export function note(difference: Difference, id: string, exists: boolean, isEqual: boolean): boolean {
+  if (exists && isEqual) difference.same++;
+  else difference[exists ? "change" : "create"].push(id);
+  return !(exists && isEqual);
+}
+
+/** Goes on after a failed step, and returns the failures. */
+export async function carryOut({ steps }: RegistrationsPlan): Promise<string[]> {
+  const failures: string[] = [];
+  for (const { subject, run } of steps)
+    await run().catch((error) => failures.push(`${subject}: ${messageOf(error)}`));
+  return failures;
+}
+
+const filesFix = "set services-dir to the folder of Consul's definition files, and see `heddle status` there";
+
+/** @param earlier the entries that earlier copies have created */
+export function planImport(
+  consul: ConsulRegistrations,
+  own: OwnRegistrations,
+  earlier: readonly string[],
+): RegistrationsPlan {
+  const { state, backend, fileOf } = own;
+  const { plan, services, checks } = emptyPlan();
+  const step = (subject: string, run: () => Promise<unknown>) => plan.steps.push({ subject, run });
+  const checksOf = Map.groupBy(consul.checks, ([, { serviceId }]) => serviceId);
+
+  /** Returns the definitions to register, or undefined if a check cannot be copied. */
+  const planChecks = (serviceId: string): CheckDefinition[] | undefined => {
+    const all = checksOf.get(serviceId) ?? [];
+    const flaws = all.flatMap(([id, check]) => flawOf(id, check, own) ?? []);
+    plan.obstacles.push(...flaws);
+    if (flaws.length > 0) return undefined;
+    return all.flatMap(([id, { definition }]) => {
+      const current = state.check(id)?.definition;
+      const desired = fileOf(`check ${id}`) || typeof definition !== "object" ? undefined : definition;
+      plan.copied.push(`check ${id}`);
+      const isEqual = !desired || (current !== undefined && isSame(checkJson(current), checkJson(desired)));
+      return note(checks, id, current !== undefined, isEqual) && desired ? desired : [];
+    });
+  };
+  const registerChecks = (definitions: readonly CheckDefinition[] = [], serviceId = "") => {
+    for (const check of definitions) step(`check ${check.id}`, () => backend.registerCheck(check, serviceId));
+  };
+
+  // Removals first, because a check may have moved to another service.
+  for (const subject of earlier.toSorted()) {
+    const [kind, id] = splitSubject(subject);
+    const isThere = kind === "check" ? consul.checks.has(id) : consul.services.has(id);
+    const current = kind === "check" ? state.check(id) : state.service(id);
+    if (!current || fileOf(`${kind} ${id}`)) continue;
+    if (isThere || consul.stored.has(subject)) plan.copied.push(subject);
+    else {
+      (kind === "check" ? checks : services).delete.push(id);
+      step(subject, () => (kind === "check" ? backend.deregisterCheck(id) : backend.deregisterService(id)));
+    }
+  }
+  const hidden = consul.stored.keys().find((subject) => {
+    const [kind, id] = splitSubject(subject);
+    return kind === "service" && !consul.services.has(id);
+  });
+  if (hidden)
+    plan.obstacles.push(`Consul's API hides ${hidden}; give this host a token that reads all services`);
+
+  registerChecks(planChecks(""));
+  for (const [id, { kind, definition }] of consul.services) {
+    const current = state.service(id);
+    if (kind !== "") plan.losses.push(`service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
+    else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
+    else if (current?.meta[registrarMeta.source])
+      plan.obstacles.push(`service ${id} is also that of a container's labels; remove one of the two`);
+    else {
+      if (definition.enableTagOverride) plan.losses.push(tagOverrideWarning(definition.name));
+      const changedChecks = planChecks(id);
+      if (!changedChecks) continue;
+      plan.copied.push(`service ${id}`);
+      const isFromFile = fileOf(`service ${id}`) !== undefined;
+      const isEqual = current !== undefined && isSame(serviceJson(current), serviceJson(definition));
+      if (isFromFile && !isEqual)
+        plan.losses.push(
+          `service ${id} differs from its definition file, which Heddle follows; reload Consul`,
+        );
+      if (!note(services, id, current !== undefined, isEqual || isFromFile))
+        registerChecks(changedChecks, id);
+      else
+        step(`service ${id}`, () =>
+          backend.registerService({ ...definition, checks: changedChecks }, { replaceChecks: false }),
+        );
+    }
+  }
+  for (const { id } of state.services())
+    if (fileOf(`service ${id}`) && !consul.services.has(id))
+      plan.losses.push(
+        `service ${id} has a definition file but is not in Consul, and would appear; remove the file`,
+      );
+  for (const [id, check] of consul.checks) step(`check ${id}`, () => copyStatus(id, check, own));
+  return plan;
+}
+
+function flawOf(
+  id: string,
+  { definition, serviceId }: ConsulCheck,
+  own: OwnRegistrations,
+): string | undefined {
+  if (own.fileOf(`check ${id}`)) return undefined;
+  if (definition === undefined)
+    return `check ${id} has no definition in Consul's data directory; ${filesFix}`;
+  if (typeof definition === "string") return `check ${id}: ${definition}`;
+  try {
+    own.assertAccepts({ ...definition, id, serviceId });
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+/** Heddle runs the probes itself. The heartbeats of TTL checks go to Consul. */
+async function copyStatus(id: string, { status, output }: ConsulCheck, { state, backend }: OwnRegistrations) {
+  if (state.check(id)?.definition.probe.kind === "ttl") await backend.setCheck(id, status, output);
+}
+
+/** Returns a sentence for each check whose probe works in Consul, but not yet in Heddle. */
+export function failingOnlyHere(consul: ConsulRegistrations, { state }: OwnRegistrations): string[] {
+  return state.checks().flatMap(({ record: { id, status, output }, definition }) => {
+    const isWorse = status === "critical" && (consul.checks.get(id)?.status ?? status) !== status;
+    if (!isWorse || !("intervalMs" in definition.probe)) return [];
+    return `check ${id} is critical only in Heddle: ${output.slice(0, 200) || "it has not run yet; wait for its interval"}`;
+  });
+}
+
+export function splitSubject(subject: string): readonly [kind: "service" | "check", id: string] {
+  return [subject.startsWith("check ") ? "check" : "service", subject.slice(subject.indexOf(" ") + 1)];
+}

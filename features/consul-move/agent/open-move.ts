@@ -1,0 +1,117 @@
+/** Connects the objects of a move to the agent. Loaded only with `--beside-consul`. */
+import { statSync } from "node:fs";
+import type { ApiHandler } from "../../../api/index.ts";
+import { pause, waitInBackground } from "../../../base/clock/index.ts";
+import { forEachEvent } from "../../../base/defects/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { parseJson } from "../../../base/text/index.ts";
+import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon/agent/index.ts";
+import { type HostPort, parseHostPort } from "../../../daemon/index.ts";
+import { anonymousSecret } from "../../../registry/index.ts";
+import { tokenFix } from "../consul-api.ts";
+import { LocalConsul } from "../host/local-consul.ts";
+import { MoveFiles } from "../host/move-files.ts";
+import { redirectTableName, spareOffset } from "../host/places.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { type Order, orderPath, orderShape, questionKind, questionShape } from "../messages.ts";
+import { Gate } from "./gate.ts";
+import { HostMove, type HostMoveOptions } from "./host-move.ts";
+import { passToConsul } from "./pass-to-consul.ts";
+import { Redirect } from "./redirect.ts";
+
+const orderTimeoutMs = 2000;
+/** Keeps a program that undoes each repair from causing a busy loop. */
+const repairPauseMs = 50;
+
+export interface MoveNeeds extends Pick<HostMoveOptions, "registrations" | "flush"> {
+  readonly node: string;
+  readonly dns: { listenAlso(address: HostPort): Promise<void> };
+  /** The hooks of all parts, from the phase `start` on. */
+  readonly hooks: readonly AgentHooks[];
+}
+
+export function openMove({ options, kernel, clock, log, teardown }: AgentContext, needs: MoveNeeds) {
+  const files = new MoveFiles(options.dataDir);
+  const settings = files.settings();
+  if (!settings) throw lacking(files.paths.settings);
+  const consul = following(files, teardown);
+  const parsed = (texts: readonly string[]) =>
+    texts.map((text) => parseHostPort("an address of Consul", text));
+  const { http, https, dns } = settings.listeners;
+  const listeners = [options.http, options.plainHttp, options.https?.listen, options.dns];
+  const spare = [...new Set(listeners.flatMap((each) => each?.port ?? []))];
+  const ports = { tcp: parsed([...http, ...https, ...dns]), udp: parsed(dns), spare };
+  const redirect = new Redirect({ kernel, clock, files, ports });
+  const gate = new Gate({ clock, consul: passToConsul(consul), onBehind: () => move.catchUp() });
+  const ofHttp = () => needs.hooks.find((hooks) => hooks.api);
+  const final = ({ ip, port }: HostPort) => ({ ip, port: port - spareOffset });
+  let hasHttpPorts = false;
+  let hasDnsPort = false;
+  const move: HostMove = new HostMove({
+    clock,
+    log,
+    files,
+    settings,
+    consul,
+    gate,
+    redirect,
+    registrations: needs.registrations,
+    flush: needs.flush,
+    readOrder: async () => waitInBackground(clock, orderTimeoutMs, readOrder(ofHttp()?.api, needs.node)),
+    async takePorts() {
+      if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
+      hasHttpPorts = true;
+      if (!hasDnsPort) await needs.dns.listenAlso(final(options.dns));
+      hasDnsPort = true;
+    },
+  });
+  const stopping = new AbortController();
+  teardown.add("move from Consul", () => {
+    stopping.abort();
+    return move.close();
+  });
+  return {
+    aroundApi: (handle: ApiHandler) => gate.around(handle),
+    async start() {
+      const changes = kernel.events([`nft inet ${redirectTableName}`], stopping.signal);
+      forEachEvent("repair the redirect of Consul's ports", changes, async () => {
+        redirect.invalidate();
+        move.catchUp();
+        await pause(clock, repairPauseMs, stopping.signal);
+      });
+      move.catchUp();
+    },
+    status: () => [move.row()],
+    answers: {
+      [questionKind]: async (json: string) =>
+        JSON.stringify(await move.report(readMessage(questionShape, json).isSurvey)),
+    },
+  };
+}
+
+/** The agent's own token may not exist in Heddle before the import. */
+async function readOrder(api: ApiHandler | undefined, node: string): Promise<Order | undefined> {
+  const target = `${orderPath}?node=${encodeURIComponent(node)}`;
+  const headers = { "x-consul-token": anonymousSecret };
+  const response = await api?.({ method: "GET", target, headers, body: new Uint8Array(0) });
+  const isWhole = typeof response?.body === "string" || response?.body instanceof Uint8Array;
+  return isWhole ? orderShape.safeParse(parseJson(response.body as string | Uint8Array)).data : undefined;
+}
+
+/** Returns the client for the saved access, which a repeated set-up may replace while the agent runs. */
+function following(files: MoveFiles, teardown: AgentContext["teardown"]): () => LocalConsul {
+  let current: { readonly client: LocalConsul; readonly version: number | undefined } | undefined;
+  teardown.add("connections to Consul", () => current?.client.close());
+  return () => {
+    const version = statSync(files.paths.access, { throwIfNoEntry: false })?.mtimeMs;
+    if (current && current.version === version) return current.client;
+    const access = files.access();
+    if (!access) throw lacking(files.paths.access);
+    current = { client: new LocalConsul(access, consulMoveLimits.localTimeoutMs), version };
+    return current.client;
+  };
+}
+
+function lacking(path: string): FabricError {
+  return new FabricError("FILES_READ_FAILED", `read ${path}: the file is missing`, { fix: tokenFix });
+}

@@ -1,0 +1,43 @@
+/** The agent's part in a move from Consul. Without `--beside-consul` it loads nothing, and only removes the table of a finished move. */
+import {
+  agentPart,
+  connectionPart,
+  dnsPart,
+  nodePart,
+  registrationsPart,
+  rightsPart,
+} from "../../../daemon/agent/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import { isFinished, movePaths, redirectTableName } from "../host/places.ts";
+
+export const consulMovePart = agentPart({
+  name: "move from Consul",
+  needs: {
+    node: nodePart,
+    registrations: registrationsPart,
+    connection: connectionPart,
+    dns: dnsPart,
+    rights: rightsPart,
+  },
+  async open(context, { node, registrations, connection, dns, rights }) {
+    if (!context.options.isBesideConsul) return { start: () => removeTable(context.kernel, false) };
+    const { openMove } = await import("./open-move.ts");
+    const flush = () => Promise.all([connection.client.flushRegistrations(), rights.own.refresh()]);
+    return openMove(context, { node: node.name, registrations, dns, flush, hooks: context.parts.hooks });
+  },
+  purge({ kernel, dataDir }) {
+    const { access, progress, redirect } = movePaths(dataDir);
+    return {
+      undo: (isDryRun) => removeTable(kernel, isDryRun),
+      // The settings stay, because the configuration may still name them.
+      files: isFinished(dataDir) ? [] : [redirect, progress, access],
+    };
+  },
+});
+
+async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly string[]> {
+  if (!(await kernel.nftTable("inet", redirectTableName))) return [];
+  const command = `delete table inet ${redirectTableName}`;
+  if (!isDryRun) await kernel.nftApply(`${command}\n`);
+  return [`nft ${command}`];
+}

@@ -1,0 +1,37 @@
+/** Passes a client's request on to the Consul agent of this host, with the client's own token. */
+import { type ApiHandler, plainText } from "../../../api/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import type { LocalConsul } from "../host/local-consul.ts";
+import { consulMoveLimits } from "../limits.ts";
+
+/** They describe one connection (RFC 9110 section 7.6.1), or the listener sets them itself. */
+const ofConnection = /^(?:connection|keep-alive|te|transfer-encoding|upgrade|expect|content-length|date)$/i;
+
+export function passToConsul(consul: () => LocalConsul): ApiHandler {
+  return async (request) => {
+    const { method, target: path, upload, body, remote: client } = request;
+    const headers = Object.fromEntries(
+      Object.entries(request.headers).filter(([name]) => !ofConnection.test(name)),
+    ) as Record<string, string>;
+    // A write goes on without its client, so that a switch can wait for its end.
+    const isRead = method === "GET" || method === "HEAD";
+    const signal = isRead ? request.signal : AbortSignal.timeout(consulMoveLimits.consulTimeoutMs);
+    const content = upload ?? (body.length > 0 ? body : undefined);
+    try {
+      const api = consul();
+      const response = await api.pass({ method, path, headers, body: content, signal, client });
+      const { statusCode: status = 500, rawHeaders } = response;
+      const kept: Record<string, string> = {};
+      for (let at = 0; at < rawHeaders.length; at += 2) {
+        const [name = "", value = ""] = rawHeaders.slice(at, at + 2);
+        if (!ofConnection.test(name)) kept[name] = name in kept ? `${kept[name]}, ${value}` : value;
+      }
+      const isEndless = isRead && /^\/v1\/(?:agent\/(?:monitor|metrics\/stream)|snapshot)\b/.test(path);
+      return { status, headers: kept, body: isEndless ? response : await api.bodyOf(response) };
+    } catch (error) {
+      if (!isFabricError(error)) throw error;
+      request.signal?.throwIfAborted();
+      return plainText(500, `No cluster leader: ${error.message}`);
+    }
+  };
+}

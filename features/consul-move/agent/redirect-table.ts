@@ -1,0 +1,67 @@
+/**
+ * The nftables table that leads the clients of Consul's ports to Heddle's spare ports. Pure.
+ *
+ * It rewrites ports without NAT: after every filter on the way in, and before connection tracking on the way out. The host's
+ * firewall and its NAT rules therefore see only Consul's ports, and apply as before. Other machines never reach a spare port.
+ */
+import { type HostPort, isWildcard } from "../../../daemon/index.ts";
+import { ownSources } from "../host/local-consul.ts";
+import { redirectTableName, spareOffset } from "../host/places.ts";
+
+export interface RedirectedPorts {
+  /** Consul's listeners. */
+  readonly tcp: readonly HostPort[];
+  readonly udp: readonly HostPort[];
+  /** All spare ports on which Heddle listens. */
+  readonly spare: readonly number[];
+}
+
+/**
+ * The connections that lead to Heddle. `new` are those that begin from now on, and `old` are the others. These two forms last
+ * for seconds, and recognize a connection by its client's port.
+ */
+export type RedirectForm = "none" | "new" | "all" | "old";
+
+const table = `inet ${redirectTableName}`;
+
+/** Returns one transaction that works whether the table exists or not. */
+export function redirectScript({ tcp, udp, spare }: RedirectedPorts, form: RedirectForm): string {
+  const spares = `meta l4proto { tcp, udp } th dport { ${spare.join(", ")} }`;
+  const isChanging = form === "new" || form === "old";
+  const towards = (protocol: string, { ip, port }: HostPort) =>
+    `${isWildcard({ ip, port }) ? "" : `${ip.includes(":") ? "ip6" : "ip"} daddr ${ip} `}${protocol} dport ${port}`;
+  const rewrite = (protocol: string, address: HostPort, condition = "") =>
+    `${towards(protocol, address)} ${condition}${protocol} dport set ${address.port + spareOffset}`;
+  const condition = { none: "", all: "", new: "tcp sport @recent ", old: "tcp sport != @recent " }[form];
+  const inward = [
+    `${spares} drop`,
+    `ip saddr ${ownSources} accept`,
+    ...(isChanging
+      ? tcp.map((each) => `${towards("tcp", each)} tcp flags & (syn | ack) == syn add @recent { tcp sport }`)
+      : []),
+    ...tcp.map((address) => rewrite("tcp", address, condition)),
+    ...(form === "old" ? [] : udp.map((address) => rewrite("udp", address))),
+  ];
+  const outward = Object.entries({ tcp, udp }).flatMap(([protocol, addresses]) =>
+    [...new Set(addresses.map(({ port }) => port))].map(
+      (port) => `${protocol} sport ${port + spareOffset} ${protocol} sport set ${port}`,
+    ),
+  );
+  const rules =
+    form === "none"
+      ? { input: [`iif != lo ${spares} drop`], output: [] }
+      : { input: inward, output: outward };
+  return [
+    `add table ${table}`,
+    `add set ${table} recent { type inet_service; flags dynamic; size 65536; }`,
+    `add chain ${table} input { type filter hook input priority 2000; policy accept; }`,
+    `add chain ${table} output { type filter hook output priority -450; policy accept; }`,
+    `flush table ${table}`,
+    // A packet that is inside the previous rules still needs the set.
+    ...(isChanging ? [`flush set ${table} recent`] : []),
+    ...Object.entries(rules).flatMap(([chain, each]) =>
+      each.map((rule) => `add rule ${table} ${chain} ${rule}`),
+    ),
+    "",
+  ].join("\n");
+}

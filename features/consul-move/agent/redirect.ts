@@ -1,0 +1,133 @@
+/**
+ * Turns the redirect of this host on and off. New connections change sides at once. An older one is reset when it is between two
+ * requests or only waits for a change, as when Consul's agent restarts; its client then connects again.
+ */
+import { existsSync, rmSync } from "node:fs";
+import type { Clock } from "../../../base/clock/index.ts";
+import { covers, type HostPort, isWildcard } from "../../../daemon/index.ts";
+import type { Kernel, TcpConnection } from "../../../kernel/index.ts";
+import { isOwnSource } from "../host/local-consul.ts";
+import type { MoveFiles } from "../host/move-files.ts";
+import { spareOffset } from "../host/places.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { type RedirectedPorts, type RedirectForm, redirectScript } from "./redirect-table.ts";
+
+const lookEveryMs = 5;
+/** A client that has paused for this long is unlikely to send its next request at this moment. */
+const pauseMinMs = 20;
+/** A request that has had no answer for this long is a blocking query. */
+const blockedMinMs = 1000;
+
+export interface RedirectOptions {
+  readonly kernel: Pick<Kernel, "nftApply" | "resetConnections">;
+  readonly clock: Clock;
+  readonly files: MoveFiles;
+  readonly ports: RedirectedPorts;
+}
+
+export class Redirect {
+  readonly #options: RedirectOptions;
+  /** Undefined while the kernel's table is unknown. */
+  #form: RedirectForm | undefined;
+
+  constructor(options: RedirectOptions) {
+    this.#options = options;
+  }
+
+  /** True from the start of `turnOn` to the end of `turnOff`, also across restarts. */
+  get isOn(): boolean {
+    return existsSync(this.#options.files.paths.redirect);
+  }
+
+  /** Makes the next call write the table, because another program has changed it. */
+  invalidate(): void {
+    this.#form = undefined;
+  }
+
+  /** Loads the table that `isOn` asks for, unless the kernel has it. Clients may have reached Consul without it. */
+  async restore(): Promise<void> {
+    if (this.#form !== undefined) return;
+    if (!this.isOn) return this.#load("none");
+    await this.#load("all");
+    await this.#resetOlder();
+  }
+
+  /** Afterwards only Heddle has connections to Consul. @throws KERNEL_NFT_REFUSED, KERNEL_REFUSED, FILES_WRITE_FAILED */
+  async turnOn(): Promise<void> {
+    if (this.isOn) return this.restore();
+    const { files, ports } = this.#options;
+    files.write("redirect", redirectScript(ports, "all"));
+    try {
+      await this.#load("new");
+      await this.#resetWhenQuiet(ports.tcp);
+    } finally {
+      this.invalidate();
+    }
+    await this.restore();
+  }
+
+  /** @param drain makes Heddle close each connection after its next response, and end its blocking queries */
+  async turnOff(drain: () => void): Promise<void> {
+    if (!this.isOn) return this.restore();
+    const { files, ports } = this.#options;
+    try {
+      await this.#load("old");
+      drain();
+      await this.#resetWhenQuiet(ports.tcp.map(({ ip, port }) => ({ ip, port: port + spareOffset })));
+    } finally {
+      this.invalidate();
+    }
+    rmSync(files.paths.redirect, { force: true });
+    await this.restore();
+  }
+
+  async #load(form: RedirectForm): Promise<void> {
+    const { kernel, ports } = this.#options;
+    this.#form = form;
+    await kernel.nftApply(redirectScript(ports, form)).catch((error: unknown) => {
+      this.invalidate();
+      throw error;
+    });
+  }
+
+  async #resetOlder(): Promise<void> {
+    await this.#reset(this.#options.ports.tcp, () => true).catch((error: unknown) => {
+      this.invalidate();
+      throw error;
+    });
+  }
+
+  async #resetWhenQuiet(listeners: readonly HostPort[]): Promise<void> {
+    const { clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    for (;;) {
+      const part = (clock.monotonicMs() - startMs) / consulMoveLimits.quietWaitMs;
+      // A busy client never pauses, so any moment between two of its requests must do in the end.
+      const isQuiet = ({ receivedAgoMs, sentAgoMs, queuedBytes }: TcpConnection) =>
+        queuedBytes === 0 &&
+        (sentAgoMs < receivedAgoMs
+          ? sentAgoMs >= (part < 0.5 ? pauseMinMs : 0)
+          : receivedAgoMs >= blockedMinMs);
+      if ((await this.#reset(listeners, (connection) => part >= 1 || isQuiet(connection))) === 0) return;
+      await clock.sleep(lookEveryMs);
+    }
+  }
+
+  /** Returns the number of the listeners' connections that are left. */
+  async #reset(
+    listeners: readonly HostPort[],
+    isChosen: (connection: TcpConnection) => boolean,
+  ): Promise<number> {
+    let left = 0;
+    await this.#options.kernel.resetConnections?.((connection) => {
+      const { local, remoteIp } = connection;
+      const isAccepted = (each: HostPort) =>
+        isWildcard(each) ? each.port === local.port : covers(each, local);
+      if (!listeners.some(isAccepted) || isOwnSource(remoteIp)) return false;
+      if (isChosen(connection)) return true;
+      left++;
+      return false;
+    });
+    return left;
+  }
+}

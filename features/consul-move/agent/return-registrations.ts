@@ -1,0 +1,99 @@
+/** Makes the registrations of this host's Consul agent equal to Heddle's, for the way back. */
+import { isFabricError } from "../../../base/errors/index.ts";
+import {
+  type CheckRecord,
+  isInternal,
+  isMaintenanceCheck,
+  type RegisteredCheck,
+  registrarMeta,
+} from "../../../registry/index.ts";
+import { type ConsulApi, isSame, type Json, write } from "../consul-api.ts";
+import type { ConsulRegistrations } from "./consul-registrations.ts";
+import { checkJson, serviceJson } from "./definition-json.ts";
+import {
+  emptyPlan,
+  note,
+  type OwnRegistrations,
+  type RegistrationsPlan,
+  splitSubject,
+} from "./import-registrations.ts";
+
+/** @param earlier the entries that were on both sides, so that Heddle's lack of one means that it was deregistered */
+export function planReturn(
+  api: ConsulApi,
+  consul: ConsulRegistrations,
+  { state }: OwnRegistrations,
+  earlier: readonly string[],
+): RegistrationsPlan {
+  const { plan, services, checks } = emptyPlan();
+  /** Consul keeps the token of a registration for its own later writes, so an entry keeps its token while that is valid. */
+  const step = (subject: string, path: string, body?: Json) => {
+    const put = (token?: string) => write(api, "PUT", `/v1/agent/${path}`, body, token);
+    const orOwnToken = (error: unknown) =>
+      isFabricError(error) && error.details["status"] === 403 ? put() : Promise.reject(error);
+    plan.steps.push({ subject, run: () => put(consul.stored.get(subject) || undefined).catch(orOwnToken) });
+  };
+  const checksOf = Map.groupBy(state.checks(), ({ record }) => record.serviceId);
+
+  /** Returns the checks that Consul lacks or has in another form. */
+  const changedChecks = (serviceId: string) =>
+    (checksOf.get(serviceId) ?? []).filter(({ record, definition }) => {
+      const current = consul.checks.get(record.id);
+      const known = typeof current?.definition === "object" ? current.definition : undefined;
+      const isEqual = !known || isSame(checkJson(known), checkJson({ ...definition, name: record.name }));
+      plan.copied.push(`check ${record.id}`);
+      return note(checks, record.id, current !== undefined, isEqual);
+    });
+  const registerChecks = (changed: readonly RegisteredCheck[]) => {
+    for (const check of changed) {
+      const { id, serviceId } = check.record;
+      if (isMaintenanceCheck(check.record)) step(`check ${id}`, maintenancePath(check.record));
+      else step(`check ${id}`, "check/register", { ...bodyOf(check), ID: id, ServiceID: serviceId });
+    }
+  };
+
+  for (const subject of earlier.toSorted()) {
+    const [kind, id] = splitSubject(subject);
+    const isLeft =
+      kind === "check"
+        ? consul.checks.has(id) && !state.check(id)
+        : consul.services.has(id) && !state.service(id);
+    if (!isLeft) continue;
+    (kind === "check" ? checks : services).delete.push(id);
+    step(subject, `${kind}/deregister/${encodeURIComponent(id)}`);
+  }
+  registerChecks(changedChecks(""));
+  for (const service of state.services().filter((each) => !isInternal(each))) {
+    const { id } = service;
+    if (service.meta[registrarMeta.source] || service.kind !== "") {
+      plan.losses.push(`service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`);
+      continue;
+    }
+    plan.copied.push(`service ${id}`);
+    const current = consul.services.get(id)?.definition;
+    const changed = changedChecks(id);
+    const isEqual = typeof current === "object" && isSame(serviceJson(current), serviceJson(service));
+    const isWritten = note(services, id, current !== undefined, isEqual);
+    const inline = isWritten ? changed.filter(({ record }) => !isMaintenanceCheck(record)) : [];
+    const Checks = inline.map((check) => ({ ...bodyOf(check), CheckID: check.record.id }));
+    if (isWritten) step(`service ${id}`, "service/register", { ...serviceJson(service), Checks });
+    registerChecks(changed.filter((check) => !inline.includes(check)));
+  }
+  // The heartbeats have gone to Heddle, so these checks are critical in Consul.
+  for (const { record, definition } of state.checks())
+    if (definition.probe.kind === "ttl" && plan.copied.includes(`check ${record.id}`))
+      step(`check ${record.id}`, `check/update/${encodeURIComponent(record.id)}`, {
+        Status: record.status,
+        Output: record.output,
+      });
+  return plan;
+}
+
+function bodyOf({ record, definition }: RegisteredCheck): Json {
+  return { ...checkJson(definition), Name: record.name, Status: record.status };
+}
+
+function maintenancePath({ serviceId, notes }: CheckRecord): string {
+  const path = serviceId === "" ? "maintenance" : `service/maintenance/${encodeURIComponent(serviceId)}`;
+  return `${path}?enable=true&reason=${encodeURIComponent(notes)}`;
+}

@@ -1,0 +1,196 @@
+/**
+ * The settings of a Consul agent that matter during a move, read from `/v1/agent/self`. docs/reference/consul-move.md lists them.
+ * `DebugConfig` is no stable interface, so a field that some release lacks has the value that this release behaves by.
+ */
+import * as z from "zod";
+import { type ConsulApi, read } from "../consul-api.ts";
+
+const texts = z.array(z.string()).default([]);
+const text = z.string().default("");
+const flag = z.boolean().default(false);
+const tlsShape = z.object({ CAFile: text, CertFile: text, VerifyIncoming: flag });
+
+const selfShape = z.object({
+  Meta: z.record(z.string(), z.string()).nullable(),
+  DebugConfig: tlsShape.extend({
+    Datacenter: z.string(),
+    NodeName: z.string(),
+    DataDir: z.string(),
+    AdvertiseAddrLAN: z.string(),
+    HTTPAddrs: z.array(z.string()),
+    HTTPSAddrs: z.array(z.string()),
+    DNSAddrs: z.array(z.string()),
+    GRPCAddrs: texts,
+    GRPCTLSAddrs: texts,
+    ACLsEnabled: z.boolean(),
+    ACLDefaultPolicy: text,
+    ACLResolverSettings: z.object({ ACLDefaultPolicy: z.string() }).optional(),
+    ACLEnableKeyListPolicy: z.boolean(),
+    AllowWriteHTTPFrom: z.array(z.unknown()),
+    HTTPBlockEndpoints: z.array(z.string()),
+    HTTPResponseHeaders: z.record(z.string(), z.string()).default({}),
+    EnableLocalScriptChecks: z.boolean(),
+    EnableRemoteScriptChecks: z.boolean(),
+    EnableAgentTLSForChecks: flag,
+    DisableRemoteExec: z.boolean().default(true),
+    TLS: z.object({ HTTPS: tlsShape }).optional(),
+    VerifyIncomingHTTPS: flag,
+    AutoEncryptTLS: flag,
+    AutoConfig: z.object({ Enabled: z.boolean() }).optional(),
+    DNSDomain: z.string(),
+    DNSAltDomain: text,
+    DNSRecursors: texts,
+    DNSOnlyPassing: flag,
+    DNSARecordLimit: z.number().default(0),
+    DNSNodeTTL: z.string().default("0s"),
+    DNSServiceTTL: z.record(z.string(), z.string()).default({}),
+    SessionTTLMin: z.string().default("0s"),
+    KVMaxValueSize: z.number().default(0),
+    TranslateWANAddrs: flag,
+    Watches: z.array(z.unknown()).default([]),
+    Telemetry: z.object({ StatsdAddr: text, StatsiteAddr: text, DogstatsdAddr: text }).optional(),
+    VersionMetadata: text,
+  }),
+});
+type Config = z.infer<typeof selfShape>["DebugConfig"];
+
+export const settingsShape = z.object({
+  datacenter: z.string(),
+  node: z.string(),
+  address: z.string(),
+  meta: z.record(z.string(), z.string()),
+  dataDir: z.string(),
+  /** Each listener is `HOST:PORT`. */
+  listeners: z.object({ http: texts, https: texts, dns: texts, grpc: texts }),
+  acl: z.enum(["off", "allow", "deny"]),
+  domains: texts,
+  recursors: texts,
+  scripts: z.enum(["none", "files", "all"]),
+  /** `cert` is "" if Consul has no file for it. */
+  tls: z.object({ cert: z.string(), verifiesClients: z.boolean(), clientCa: z.string() }),
+  /** Settings without a counterpart that restrict access, each with its fix. */
+  refusals: texts,
+  /** Other settings without a counterpart, each with its effect. */
+  losses: texts,
+});
+export type ConsulSettings = z.infer<typeof settingsShape>;
+
+/** @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
+  const { Meta, DebugConfig: config } = await read(consul, "/v1/agent/self", selfShape);
+  const policy = config.ACLResolverSettings?.ACLDefaultPolicy ?? config.ACLDefaultPolicy;
+  const tls = config.TLS?.HTTPS ?? config;
+  const isIssued = config.AutoEncryptTLS || config.AutoConfig?.Enabled;
+  const scripts = config.EnableLocalScriptChecks ? "files" : "none";
+  return {
+    datacenter: config.Datacenter,
+    node: config.NodeName,
+    address: config.AdvertiseAddrLAN,
+    meta: Object.fromEntries(Object.entries(Meta ?? {}).filter(([key]) => !key.startsWith("consul-"))),
+    dataDir: config.DataDir,
+    listeners: {
+      http: addressesOf(config.HTTPAddrs),
+      https: addressesOf(config.HTTPSAddrs),
+      dns: addressesOf(config.DNSAddrs),
+      grpc: addressesOf([...config.GRPCAddrs, ...config.GRPCTLSAddrs]),
+    },
+    acl: config.ACLsEnabled ? (policy === "allow" ? "allow" : "deny") : "off",
+    domains: [config.DNSDomain, config.DNSAltDomain].flatMap(
+      (domain) => domain.toLowerCase().replace(/\.$/, "") || [],
+    ),
+    recursors: config.DNSRecursors,
+    scripts: config.EnableRemoteScriptChecks ? "all" : scripts,
+    tls: {
+      cert: isIssued ? "" : tls.CertFile,
+      verifiesClients: tls.VerifyIncoming || config.VerifyIncomingHTTPS,
+      clientCa: tls.CAFile,
+    },
+    refusals: chosen(refusalsOf(config)),
+    losses: chosen(lossesOf(config)),
+  };
+}
+
+function addressesOf(urls: readonly string[]): string[] {
+  return [...new Set(urls.flatMap((url) => /^(?:tcp|udp):\/\/(.*)$/.exec(url)?.[1] ?? []))];
+}
+
+type Sentences = readonly (readonly [applies: unknown, sentence: string])[];
+
+function chosen(sentences: Sentences): string[] {
+  return sentences.flatMap(([applies, sentence]) => (applies ? sentence : []));
+}
+
+function refusalsOf(config: Config): Sentences {
+  const restricts = (name: string) => `${name} restricts access, and Heddle has no such setting`;
+  return [
+    [
+      config.ACLsEnabled && config.ACLEnableKeyListPolicy,
+      `${restricts("acl.enable_key_list_policy")}; turn it off in Consul, if readers may list their keys`,
+    ],
+    [
+      config.AllowWriteHTTPFrom.length > 0,
+      `${restricts("http_config.allow_write_http_from")}; replace it by ACLs in Consul`,
+    ],
+    [
+      config.HTTPBlockEndpoints.length > 0,
+      `${restricts("http_config.block_endpoints")}; replace it by ACLs in Consul`,
+    ],
+    [
+      [...config.HTTPAddrs, ...config.HTTPSAddrs].some((url) => url.startsWith("unix:")),
+      "addresses.http has a Unix socket, whose clients cannot be redirected; move them to TCP, and remove the socket",
+    ],
+    [
+      config.DataDir === "",
+      "data_dir is not set, as with -dev, so the definitions of checks cannot be read; give Consul a data directory",
+    ],
+    [
+      config.VersionMetadata.includes("ent"),
+      "Consul Enterprise has namespaces and partitions, which Heddle lacks; move to Consul's community edition first",
+    ],
+  ];
+}
+
+function lossesOf(config: Config): Sentences {
+  const { Telemetry: telemetry, DNSServiceTTL, DNSNodeTTL, SessionTTLMin } = config;
+  return [
+    [config.Watches.length > 0, "the handlers of `watches` end with Consul; run each with `consul watch`"],
+    [
+      config.DNSOnlyPassing,
+      "dns_config.only_passing has no counterpart: DNS also returns instances with a warning",
+    ],
+    [
+      [DNSNodeTTL, ...Object.values(DNSServiceTTL)].some((ttl) => ttl !== "0s"),
+      "dns_config.service_ttl and node_ttl are not followed: answers have a TTL of 0",
+    ],
+    [
+      config.DNSARecordLimit > 0,
+      "dns_config.a_record_limit is not followed; Heddle's setting `subset` is similar",
+    ],
+    [
+      config.DNSRecursors.length > 0 && config.DNSAddrs.some((url) => !/\/\/(?:127\.|\[::1\])/.test(url)),
+      "recursors serve only this host and the fabric's containers: other machines get no outside names",
+    ],
+    [
+      Object.keys(config.HTTPResponseHeaders).length > 0,
+      "http_config.response_headers has no counterpart: responses lack these headers",
+    ],
+    [
+      config.EnableAgentTLSForChecks,
+      "enable_agent_tls_for_checks has no counterpart: checks send no certificate",
+    ],
+    [!config.DisableRemoteExec, "remote execution has no counterpart: `consul exec` stops working"],
+    [
+      /^[1-9](?:\.\d+)?s$|ms$/.test(SessionTTLMin),
+      "session_ttl_min is not followed: a TTL must be at least 10s",
+    ],
+    [
+      config.KVMaxValueSize > 512 * 1024,
+      "limits.kv_max_value_size is not followed; set limits.kv-value-size",
+    ],
+    [config.TranslateWANAddrs, "translate_wan_addrs has no counterpart"],
+    [
+      telemetry && Object.values(telemetry).some(Boolean),
+      "telemetry is not sent to statsd; scrape /v1/agent/metrics instead",
+    ],
+  ];
+}

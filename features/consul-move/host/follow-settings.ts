@@ -1,0 +1,165 @@
+/**
+ * Derives Heddle's settings from those of the host's Consul agent. The listeners get Consul's addresses, which they take at the
+ * end of the move. Pure.
+ *
+ * Always holds: no client may do more through Heddle than through Consul. A setting that would allow that is refused by name.
+ */
+import { isHostLabel, isLoopback } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from "../../../daemon/index.ts";
+import { containerDns } from "../../../host/index.ts";
+import { etcdPorts } from "../../../store/index.ts";
+import type { ConsulSettings } from "./consul-settings.ts";
+import { spareOffset } from "./places.ts";
+
+/** By the keys of the configuration file. */
+export type FollowedSettings = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+/** The facts of this host that Consul's API does not reveal. */
+export interface HostFacts {
+  readonly hasIpv6: boolean;
+  readonly isConsulRoot: boolean;
+  /** Consul's folder of definition files. */
+  readonly configDir: string | undefined;
+  /** The file with the private key of Consul's certificate. */
+  readonly keyFile: string | undefined;
+  /** The file with the default token of the Consul agent, if that has one. */
+  readonly defaultTokenFile: string | undefined;
+}
+
+/** Returns the value that the operator has given a key, with spaces between the values of a list. */
+export type Given = (key: string) => string | undefined;
+
+/** Returns the settings that the operator has not given. @throws MOVE_SETTING_REFUSED */
+export function followSettings(consul: ConsulSettings, host: HostFacts, given: Given): FollowedSettings {
+  const [refusal] = consul.refusals;
+  if (refusal) throw refused(refusal);
+  const node = consul.node.toLowerCase();
+  if (!isHostLabel(node))
+    throw refused(
+      `node_name ${JSON.stringify(consul.node)} is not one DNS label; rename the node in Consul, which keeps its node ID`,
+    );
+  const identity = { datacenter: consul.datacenter, node, advertise: consul.address, acl: consul.acl };
+  for (const [key, value] of Object.entries(identity))
+    if ((given(key) ?? value).toLowerCase() !== value)
+      throw refused(`Consul has ${key} ${value}, but Heddle has ${given(key)}; remove Heddle's setting`);
+  const domains = consul.domains.filter((domain) => domain !== "consul");
+  const meta = Object.entries(consul.meta).map(([key, value]) => `${key}=${value}`);
+  const all: FollowedSettings = {
+    ...identity,
+    ...listeners(consul, host, given),
+    ...certificates(consul, host, given),
+    ...scripts(consul, host, given),
+    "http-host": ["any"],
+    "node-meta": meta.length > 0 ? meta : undefined,
+    "dns-domain": domains.length > 0 ? domains : undefined,
+    upstream: consul.recursors.length > 0 ? consul.recursors : undefined,
+    "services-dir": host.configDir,
+    "acl-token-file": host.defaultTokenFile,
+  };
+  if (consul.acl !== "off" && !host.defaultTokenFile && given("acl-token-file"))
+    throw refused("acl-token-file gives rights to clients without a token, which Consul does not; remove it");
+  return Object.fromEntries(Object.entries(all).filter(([key]) => given(key) === undefined));
+}
+
+/** Returns the ports of Heddle's servers that Consul has too. */
+export function takenPorts({ listeners }: ConsulSettings, ports: readonly number[]): readonly number[] {
+  const taken = parsed(Object.values(listeners).flat()).map(({ port }) => port);
+  return ports.filter((port) => taken.includes(port));
+}
+
+function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given): FollowedSettings {
+  // Go listens on both families for 0.0.0.0.
+  const widened = (address: HostPort) =>
+    isWildcard(address) && hasIpv6 ? parseHostPort("", `[::]:${address.port}`) : address;
+  const [http, https, dns] = [consul.listeners.http, consul.listeners.https, consul.listeners.dns].map(
+    parsed,
+  );
+  const [first] = http ?? [];
+  const local =
+    http?.find(({ ip }) => isLoopback(ip)) ?? (first && parseHostPort("", `127.0.0.1:${first.port}`));
+  const further = http?.filter((address) => address !== local) ?? [];
+  if (further.length > 0 && consul.acl !== "deny")
+    throw refused(
+      "client_addr opens plain HTTP to other machines, which Heddle does only with ACLs that deny; turn them on in Consul, or set addresses.http to 127.0.0.1",
+    );
+  if (dns?.some((address) => covers(address, containerDns)))
+    throw refused(
+      `ports.dns takes ${printHostPort(containerDns)} from Heddle's containers; bind Consul's DNS elsewhere`,
+    );
+  const grpc = given("grpc");
+  const ofServer = grpc ? [parseHostPort("grpc", grpc).port, ...Object.values(etcdPorts)] : [];
+  const [taken] = takenPorts(consul, ofServer);
+  if (taken)
+    throw refused(
+      `Consul and Heddle's server both use port ${taken}; change Heddle's grpc, or Consul's port`,
+    );
+  const one = (key: string, setting: string, addresses: readonly HostPort[] = []) => {
+    const [only] = addresses;
+    const chosen = given(key);
+    if (!only) return {};
+    if (only.port + spareOffset > 65_535)
+      throw refused(`${setting} has a port above 55535; choose a lower one`);
+    const listener = chosen === undefined ? only : parseHostPort(key, chosen);
+    const missed = addresses.find((address) => !covers(listener, address));
+    if (!missed) return { [key]: printHostPort(widened(listener)) };
+    throw refused(
+      chosen === undefined
+        ? `${setting} has several addresses, and Heddle's ${key} has one; set ${key} to 0.0.0.0:${only.port}, or give Consul one address`
+        : `Consul listens on ${printHostPort(missed)}, but Heddle's ${key} is ${chosen}; remove Heddle's setting`,
+    );
+  };
+  return {
+    ...one("http", "addresses.http", local && [local]),
+    ...one("plain-http", "addresses.http", further),
+    ...one("https", "addresses.https", https),
+    ...one("dns", "addresses.dns", dns),
+  };
+}
+
+function certificates(
+  { listeners, tls, acl }: ConsulSettings,
+  host: HostFacts,
+  given: Given,
+): FollowedSettings {
+  if (listeners.https.length === 0) return {};
+  if (tls.verifiesClients && listeners.http.length === 0 && acl !== "deny")
+    throw refused(
+      "verify_incoming is Consul's only protection, but Heddle also serves plain HTTP on loopback; turn on ACLs that deny in Consul",
+    );
+  const file = (key: string, found: string | undefined, why: string) => {
+    if (given(key) === undefined && !found?.startsWith("/")) throw refused(`${why}; set Heddle's ${key}`);
+    return { [key]: found };
+  };
+  const noCertificate = tls.cert
+    ? "cert_file is a relative path"
+    : "HTTPS has no cert_file, as with auto_encrypt, so Heddle lacks a certificate that the clients trust";
+  return {
+    ...file("https-cert", tls.cert, noCertificate),
+    ...file(
+      "https-key",
+      host.keyFile,
+      "Consul hides key_file, and the key is not in the folder of cert_file",
+    ),
+    ...(tls.verifiesClients &&
+      file("https-client-ca", tls.clientCa, "verify_incoming has no absolute ca_file")),
+  };
+}
+
+/** Heddle runs programs as root, so it follows only a Consul that does so too. Otherwise the operator decides. */
+function scripts({ scripts }: ConsulSettings, { isConsulRoot }: HostFacts, given: Given): FollowedSettings {
+  if (given("enable-scripts") === "true" && scripts !== "all")
+    throw refused(
+      "enable-scripts lets clients run programs, which Consul does not; use enable-local-scripts",
+    );
+  if (!isConsulRoot || scripts === "none") return {};
+  return { [scripts === "all" ? "enable-scripts" : "enable-local-scripts"]: "true" };
+}
+
+function parsed(addresses: readonly string[]): readonly HostPort[] {
+  return addresses.map((text) => parseHostPort("an address of Consul", text));
+}
+
+function refused(why: string): FabricError {
+  return new FabricError("MOVE_SETTING_REFUSED", `start beside Consul: ${why}`);
+}

@@ -1,0 +1,23 @@
+/** The functions with which commands prepare a host for a move, and check that it may leave one. */
+import { FabricError } from "../../../base/errors/index.ts";
+import { MoveFiles } from "./move-files.ts";
+
+export { type ExaminedConsul, examineConsul } from "./examine-consul.ts";
+export { type FollowedSettings, followSettings, takenPorts } from "./follow-settings.ts";
+
+/**
+ * Without its redirect, the clients of a switched host would reach the outdated Consul. An earlier release would leave the redirect
+ * without a listener. @throws MOVE_REFUSED
+ */
+export function assertMayEndRedirect(dataDir: string, isRollback: boolean): void {
+  if (new MoveFiles(dataDir).progress().stage !== "beside")
+    throw new FabricError(
+      "MOVE_REFUSED",
+      "remove the redirect of Consul's ports: the site has switched to Heddle, so clients would reach an outdated Consul",
+      { fix: "first run `heddle consul switch --back`, or stop Consul and run `heddle consul finish`" },
+    );
+  if (isRollback)
+    throw new FabricError("MOVE_REFUSED", "roll back: this host redirects Consul's ports", {
+      fix: "first run `heddle consul redirect --off` on a server",
+    });
+}

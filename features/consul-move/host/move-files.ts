@@ -1,0 +1,65 @@
+/** The files in which a host remembers its move, so that it starts on the right side without Consul and without a server. */
+import { existsSync } from "node:fs";
+import * as z from "zod";
+import { FabricError } from "../../../base/errors/index.ts";
+import { makeDirectory, readText, writeWhole } from "../../../base/files/index.ts";
+import { parseJson } from "../../../base/text/index.ts";
+import { stageShape } from "../messages.ts";
+import { type ConsulSettings, settingsShape } from "./consul-settings.ts";
+import type { ConsulAccess } from "./local-consul.ts";
+import { movePaths } from "./places.ts";
+
+const accessShape = z.object({
+  url: z.url(),
+  token: z.string(),
+  clientCert: z.string().optional(),
+  clientKey: z.string().optional(),
+});
+
+const progressShape = z.object({
+  stage: stageShape,
+  round: z.int(),
+  /** The registrations that came from Consul, as `service ID` and `check ID`. A copy removes no others. */
+  copied: z.array(z.string()),
+});
+export type Progress = z.infer<typeof progressShape>;
+
+/** The methods throw FILES_READ_FAILED and FILES_WRITE_FAILED. */
+export class MoveFiles {
+  readonly paths: ReturnType<typeof movePaths>;
+
+  constructor(dataDir: string) {
+    this.paths = movePaths(dataDir);
+  }
+
+  access(): ConsulAccess | undefined {
+    return readFile(this.paths.access, accessShape);
+  }
+
+  settings(): ConsulSettings | undefined {
+    return readFile(this.paths.settings, settingsShape);
+  }
+
+  progress(): Progress {
+    return readFile(this.paths.progress, progressShape) ?? { stage: "beside", round: 0, copied: [] };
+  }
+
+  /** The text is on the disk when this returns. */
+  write(file: Exclude<keyof MoveFiles["paths"], "folder">, content: string | object): void {
+    makeDirectory(this.paths.folder, 0o700);
+    writeWhole(
+      this.paths[file],
+      `${typeof content === "string" ? content : JSON.stringify(content)}\n`,
+      0o600,
+    );
+  }
+}
+
+function readFile<T>(path: string, shape: z.ZodType<T>): T | undefined {
+  if (!existsSync(path)) return undefined;
+  const { data } = shape.safeParse(parseJson(readText("", path)));
+  if (data) return data;
+  throw new FabricError("FILES_READ_FAILED", `read ${path}: the file is damaged`, {
+    fix: "delete it, and repeat the set-up of this host",
+  });
+}

@@ -1,0 +1,32 @@
+/** The places of a move on one host: its files, its nftables table, and the spare ports. Every process loads this file. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+export const redirectTableName = "heddle_consul";
+
+/** While Consul has its ports, each listener of Heddle has a port that is higher by this number. */
+export const spareOffset = 10_000;
+
+export function movePaths(dataDir: string) {
+  const folder = join(dataDir, "consul");
+  return {
+    folder,
+    /** The address of Consul, and the token for it. */
+    access: join(folder, "access.json"),
+    settings: join(folder, "settings.json"),
+    progress: join(folder, "progress.json"),
+    /** Exists while the host is redirected. The unit heddle-consul-redirect loads it at boot. */
+    redirect: join(folder, "redirect.nft"),
+    /** The default token of the Consul agent, which becomes that of Heddle's agent. */
+    defaultToken: join(folder, "default.token"),
+    finished: join(folder, "finished"),
+  };
+}
+
+export function isFinished(dataDir: string): boolean {
+  return existsSync(movePaths(dataDir).finished);
+}
+
+export function isRedirected(dataDir: string): boolean {
+  return existsSync(movePaths(dataDir).redirect);
+}

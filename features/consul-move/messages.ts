@@ -1,0 +1,88 @@
+/**
+ * The stages of a move, and the messages between servers, agents and commands (docs/internals/decisions/consul-move.md).
+ *
+ *     beside → switching → switched → finished
+ *        ↑  ←      ↓        ↓    ↑
+ *        └───────── returning ───┘
+ *
+ * Consul is the authority in `beside`, and Heddle in `switched` and `finished`. In the other two stages, all hosts hold requests.
+ */
+import * as z from "zod";
+
+export const stageShape = z.enum(["beside", "switching", "switched", "returning", "finished"]);
+export type Stage = z.infer<typeof stageShape>;
+
+export function isHeld(stage: Stage): boolean {
+  return stage === "switching" || stage === "returning";
+}
+
+export const orderPath = "/v1/heddle/consul/order";
+/** Marks a response by which a server refuses a write, because Heddle is not the authority. Nothing was written. */
+export const refusedHeader = "X-Heddle-Consul-Move";
+
+export const orderShape = z.object({
+  stage: stageShape,
+  round: z.int().describe("Grows with each change. It is 0 before the first import."),
+  isRedirected: z.boolean().describe("The node redirects Consul's ports to its agent."),
+  holdMs: z.number().describe("Longest time for which the current switch holds requests."),
+  wasAborted: z.boolean().describe("The last switch was aborted."),
+});
+/** The state that the servers ask of one host. */
+export type Order = z.infer<typeof orderShape>;
+
+/** True if a host has followed a later order than this one, so that the store must have been restored since. */
+export function isAhead(
+  host: Pick<Order, "round" | "stage">,
+  order: Pick<Order, "round" | "stage">,
+): boolean {
+  return host.round > order.round || (host.round === order.round && host.stage !== order.stage);
+}
+
+const sentences = z.array(z.string());
+
+export const findingsShape = z.object({
+  obstacles: sentences.describe("Each prevents the switch, and names its fix."),
+  losses: sentences.describe("Things that do not move. The switch needs `force` while there is one."),
+});
+export type Findings = z.infer<typeof findingsShape>;
+
+export const differenceShape = z.object({
+  kind: z.string(),
+  create: sentences,
+  change: sentences,
+  delete: sentences,
+  same: z.int(),
+});
+/** The names of the entries of one kind that a copy writes. */
+export type Difference = z.infer<typeof differenceShape>;
+
+export function noDifference(kind: string): Difference {
+  return { kind, create: [], change: [], delete: [], same: 0 };
+}
+
+export const questionKind = "consul-move";
+
+/** A question carries no order, because any node may ask. It only makes the agent read its order at once. */
+export const questionShape = z.object({ kind: z.literal(questionKind), isSurvey: z.boolean() });
+
+export const hostReportShape = z.object({
+  stage: stageShape,
+  round: z.int(),
+  /** Absent once the host has carried out the order of that round. */
+  pending: z.string().optional(),
+  survey: findingsShape
+    .extend({ isConsulUp: z.boolean(), isConsulEnabled: z.boolean(), differences: z.array(differenceShape) })
+    .optional(),
+});
+export type HostReport = z.infer<typeof hostReportShape>;
+
+export const outcomeShape = findingsShape.extend({
+  stage: stageShape,
+  redirected: sentences.describe("The nodes that redirect Consul's ports."),
+  differences: z.array(
+    differenceShape.extend({ counts: z.object({ create: z.int(), change: z.int(), delete: z.int() }) }),
+  ),
+  heldMs: z.number().optional().describe("Time for which a switch held requests; in a dry run, an estimate."),
+});
+/** The result of a command. Its differences name only the first entries. */
+export type Outcome = z.infer<typeof outcomeShape>;

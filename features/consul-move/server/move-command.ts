@@ -1,0 +1,372 @@
+/**
+ * One command of a move, on the server that holds the lock for it.
+ *
+ * A switch copies nearly everything first. It then records the hold, waits until every host has confirmed it, copies the rest,
+ * and records the new authority. Any failure before that last write ends the hold on the previous side.
+ */
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
+import { formatDuration, someOf } from "../../../base/text/index.ts";
+import { parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { type Findings, isAhead, isHeld, type Outcome, type Stage } from "../messages.ts";
+import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
+import { type Copy, emptyCopy } from "./copy-entries.ts";
+import { Importer, type Sides } from "./importer.ts";
+import { abortOf, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
+import { outcomeOf } from "./outcome.ts";
+import { Returner } from "./returner.ts";
+import { type SiteHosts, type Survey, uncoveredMembers, withoutOption } from "./site-hosts.ts";
+import { siteLosses } from "./site-losses.ts";
+
+const { holdMaxMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
+/** Time that a hold needs besides the copy: for the agents, and for two writes. */
+const holdOverheadMs = 500;
+const attemptPauseMs = 1000;
+
+export interface Choices {
+  readonly isDryRun: boolean;
+  readonly isForced: boolean;
+}
+
+export class MoveCommand {
+  readonly #sides: Sides;
+  readonly #hosts: SiteHosts;
+  readonly #clock: Clock;
+  readonly #survey: Survey;
+  #stored: StoredMove;
+
+  /** First repairs a record that a killed server or a restore has left. */
+  static async begin(sides: Sides, hosts: SiteHosts, clock: Clock): Promise<MoveCommand> {
+    let stored = await readMove(sides.store);
+    const change = async (to: Partial<MoveRecord>) => (await writeMove(sides.store, stored, to)) ?? stored;
+    if (isHeld(stored.record.stage)) stored = await change(abortOf(stored.record));
+    let survey = await hosts.survey();
+    const ahead = [...survey.reports.values()].filter((report) => isAhead(report, stored.record));
+    const [latest] = ahead.sort((a, b) => b.round - a.round);
+    if (latest) {
+      const stage = ({ switching: "beside", returning: "switched" } as Partial<Record<Stage, Stage>>)[
+        latest.stage
+      ];
+      const redirected = [...survey.reports.keys()];
+      stored = await change({
+        stage: stage ?? latest.stage,
+        round: latest.round + 1,
+        redirected,
+        left: undefined,
+      });
+      survey = await hosts.survey();
+    }
+    return new MoveCommand(sides, hosts, clock, survey, stored);
+  }
+
+  private constructor(sides: Sides, hosts: SiteHosts, clock: Clock, survey: Survey, stored: StoredMove) {
+    this.#sides = sides;
+    this.#hosts = hosts;
+    this.#clock = clock;
+    this.#survey = survey;
+    this.#stored = stored;
+  }
+
+  async import({ isDryRun, isForced }: Choices): Promise<Outcome> {
+    this.#assertStage("import from Consul", "beside");
+    const importer = new Importer(this.#sides);
+    const { copy } = await importer.check(this.#record, isForced);
+    const ofSite = await this.#findings();
+    if (isDryRun) return this.#outcome(copy, ofSite);
+    if (copy.obstacles.length > 0) throw refused("import from Consul", copy.obstacles);
+    const imported = await this.#import(importer);
+    await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs).catch(() => undefined);
+    return this.#outcome(imported, ofSite);
+  }
+
+  /** Keeps the answers of redirected hosts current. */
+  async copyCatalog(): Promise<void> {
+    if (this.#record.stage === "beside") await new Importer(this.#sides).copyCatalog(this.#record);
+  }
+
+  /** @param nodes none means all */
+  async redirect(nodes: readonly string[], isOn: boolean): Promise<Outcome> {
+    const action = isOn ? "redirect Consul's ports" : "end the redirect";
+    this.#assertStage(action, "beside");
+    const { redirected, importedIndex } = this.#record;
+    const chosen =
+      nodes.length > 0 ? nodes.map((node) => node.toLowerCase()) : isOn ? this.#nodes : redirected;
+    const unknown = chosen.filter(
+      (node) => !this.#nodes.includes(node) && (isOn || !redirected.includes(node)),
+    );
+    const why = (node: string) =>
+      this.#survey.silent.get(node) ?? "it is no live node; `heddle node ls` lists them";
+    const obstacles = unknown.map((node) => `node ${node} takes no part: ${why(node)}`);
+    if (importedIndex === undefined) obstacles.push("nothing is imported; first run `heddle consul import`");
+    // DNS would lack the services of these hosts.
+    else if (isOn) obstacles.push(...(await this.#findings()).obstacles);
+    if (obstacles.length > 0) throw refused(action, obstacles);
+    const others = redirected.filter((node) => !chosen.includes(node));
+    await this.#order({ redirected: isOn ? [...others, ...chosen] : others, wasAborted: false }, chosen);
+    return this.#outcome(emptyCopy());
+  }
+
+  async switchToHeddle({ isDryRun, isForced }: Choices): Promise<Outcome> {
+    if (this.#record.stage !== "beside") return this.#outcome(emptyCopy());
+    const importer = new Importer(this.#sides);
+    const { copy, sessions } = await importer.check(this.#record, isForced);
+    const estimateMs = holdOverheadMs + (await this.#timeOf(() => importer.rehearse()));
+    const holdMs = holdMsFor(sessions.values());
+    const ofSite = await this.#findings(estimateMs, holdMs);
+    if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
+    assertAccepted("switch to Heddle", [copy, ofSite], isForced);
+    if (this.#record.importedIndex === undefined)
+      throw refused("switch to Heddle", ["nothing is imported; first run `heddle consul import`"]);
+    const { consul } = this.#sides;
+    return this.#switch("switching", holdMs, ofSite, {
+      prepare: async () => {
+        await this.#import(importer);
+        await this.#order({ redirected: this.#nodes }, this.#nodes);
+      },
+      finish: async () => {
+        const { copy, keys, sessions } = await importer.copy(true);
+        if ((await readKeysIndex(consul)) !== keys.index) {
+          const written = (await readAllKeys(consul)).keys.filter(
+            ({ modifyIndex }) => modifyIndex > keys.index,
+          );
+          throw changedMeanwhile(
+            `Consul's ${written.length > 0 ? `key ${someOf(written.map(({ key }) => key))}` : "keys"}`,
+          );
+        }
+        const sessionIndex = sessions
+          .values()
+          .reduce((max, { createIndex }) => Math.max(max, createIndex), 0);
+        const { skipped } = copy;
+        return {
+          copy,
+          change: { stage: "switched", skipped, sessionIndex, left: markOf(keys), importedIndex: keys.index },
+        };
+      },
+    });
+  }
+
+  async switchBack({ isDryRun, isForced }: Choices): Promise<Outcome> {
+    if (this.#record.stage === "beside") return this.#outcome(emptyCopy());
+    this.#assertStage("switch back to Consul", "switched");
+    const { registry } = this.#sides;
+    const returner = new Returner(this.#sides);
+    const startMs = this.#clock.monotonicMs();
+    const copy = await returner.copy(this.#record, "dry run");
+    const estimateMs = holdOverheadMs + this.#clock.monotonicMs() - startMs;
+    const holdMs = holdMsFor(registry.sessions().map(({ ttl }) => ({ ttlMs: parseGoDuration(ttl) ?? 0 })));
+    const ofSite = await this.#findings(estimateMs, holdMs);
+    if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
+    assertAccepted("switch back to Consul", [copy, ofSite], isForced);
+    const keysIndex = () => registry.indexOf({ kind: "kvPrefix", prefix: "" });
+    return this.#switch("returning", holdMs, ofSite, {
+      prepare: async () => {
+        await this.#write({ left: undefined });
+        assertAccepted("switch back to Consul", [await returner.copy(this.#record, "bulk")], isForced);
+      },
+      finish: async () => {
+        await registry.barrier();
+        const index = keysIndex();
+        const copy = await returner.copy(this.#record, "final");
+        await registry.barrier();
+        if (keysIndex() !== index) throw changedMeanwhile("Heddle's keys");
+        // The next import must not delete what Consul has refused.
+        const own = [...new Set([...this.#record.own, ...copy.skipped])];
+        return { copy, change: { stage: "beside", own, redirected: this.#nodes } };
+      },
+    });
+  }
+
+  /** @param isWithoutSwitch accepts the last import as Consul's final state */
+  async finish(isWithoutSwitch: boolean): Promise<Outcome> {
+    const { stage, importedIndex } = this.#record;
+    const obstacles = [...this.#survey.reports].flatMap(([node, { survey, stage: ofHost }]) => {
+      if (ofHost === "finished") return [];
+      if (survey?.isConsulUp) return `Consul still runs on ${node}; stop and disable it there`;
+      return survey?.isConsulEnabled
+        ? `Consul starts at boot on ${node}; run \`systemctl disable consul\` there`
+        : [];
+    });
+    if (stage === "beside" && !(isWithoutSwitch && importedIndex !== undefined))
+      obstacles.unshift(
+        "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
+      );
+    for (const [node, why] of this.#survey.silent)
+      if (why !== withoutOption) obstacles.push(`node ${node}: ${why}`);
+    if (obstacles.length > 0) throw refused("finish the move", obstacles);
+    const finished = {
+      stage: "finished",
+      wasAborted: false,
+      redirected: [],
+      own: [],
+      skipped: [],
+    } satisfies Partial<MoveRecord>;
+    await this.#order(finished, this.#nodes);
+    return this.#outcome(emptyCopy());
+  }
+
+  get #record(): MoveRecord {
+    return this.#stored.record;
+  }
+
+  get #nodes(): string[] {
+    return [...this.#survey.reports.keys()];
+  }
+
+  async #import(importer: Importer): Promise<Copy> {
+    // The record fences Heddle's copy, and names the entries that are its own.
+    if (this.#record.round === 0) await this.#write({ own: importer.own });
+    const { copy, keys } = await importer.copy(false);
+    await this.#write({ importedIndex: keys.index, skipped: copy.skipped });
+    return copy;
+  }
+
+  async #switch(
+    stage: "switching" | "returning",
+    holdMs: number,
+    ofSite: Findings,
+    steps: { prepare(): Promise<void>; finish(): Promise<{ copy: Copy; change: Partial<MoveRecord> }> },
+  ): Promise<Outcome> {
+    const clock = this.#clock;
+    const [action, side] =
+      stage === "switching" ? ["switch to Heddle", "Consul"] : ["switch back to Consul", "Heddle"];
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await steps.prepare();
+        const startMs = clock.monotonicMs();
+        await this.#write({ stage, holdMs });
+        const held = this.#stored;
+        const decide = async () => {
+          await this.#hosts.confirm(this.#nodes, held.record.round, holdMs - holdOverheadMs);
+          return steps.finish();
+        };
+        const deciding = decide();
+        const result = await waitAtMost(clock, holdMs, deciding);
+        if (!result) {
+          await this.#abort();
+          await deciding.catch(() => undefined);
+          throw new FabricError("MOVE_ABORTED", `the last copy took longer than ${formatDuration(holdMs)}`);
+        }
+        const [obstacle] = result.copy.obstacles;
+        if (obstacle) throw new FabricError("MOVE_ABORTED", obstacle);
+        await this.#write({ ...result.change, wasAborted: false });
+        await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs * 4).catch(() => undefined);
+        return this.#outcome(result.copy, ofSite, clock.monotonicMs() - startMs);
+      } catch (error) {
+        const isKnown = await this.#abort().then(
+          () => true,
+          () => false,
+        );
+        // The answer to the deciding write may have been lost.
+        if (isKnown && this.#record.stage === (stage === "switching" ? "switched" : "beside"))
+          return this.#outcome(emptyCopy(), ofSite);
+        if (!isFabricError(error)) throw error;
+        if (!isKnown || !error.details["mayPass"] || attempt === switchAttemptsMax) {
+          const { summary, fix = "remove the cause" } = faultOf(error);
+          const where = isKnown
+            ? `${side} is still the authority`
+            : "`heddle status` shows on which side the site ends";
+          throw new FabricError("MOVE_ABORTED", `${action}: ${summary}; ${where}`, {
+            fix: `${fix}, and repeat the command`,
+            cause: error,
+          });
+        }
+        await clock.sleep(attemptPauseMs);
+      }
+    }
+  }
+
+  /** Ends the hold, if the store has one. */
+  async #abort(): Promise<void> {
+    this.#stored = await readMove(this.#sides.store);
+    if (!isHeld(this.#record.stage)) return;
+    await this.#write(abortOf(this.#record));
+    await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs).catch(() => undefined);
+  }
+
+  async #write(change: Partial<MoveRecord>): Promise<void> {
+    const stored = await writeMove(this.#sides.store, this.#stored, change);
+    if (!stored) throw new FabricError("MOVE_ABORTED", "another server has changed the state of the move");
+    this.#stored = stored;
+  }
+
+  async #order(change: Partial<MoveRecord>, nodes: readonly string[]): Promise<void> {
+    await this.#write(change);
+    await this.#hosts.confirm(
+      nodes.filter((node) => this.#nodes.includes(node)),
+      this.#record.round,
+      orderWaitMs,
+    );
+  }
+
+  async #timeOf(work: () => Promise<unknown>): Promise<number> {
+    const startMs = this.#clock.monotonicMs();
+    await work();
+    return this.#clock.monotonicMs() - startMs;
+  }
+
+  /** Returns what concerns the hosts and the site as a whole. */
+  async #findings(estimateMs = 0, holdMs: number = holdMaxMs): Promise<Findings> {
+    const { consul, registry } = this.#sides;
+    const ofHosts = (list: keyof Findings) => {
+      const pairs = [...this.#survey.reports].flatMap(([node, { survey }]) =>
+        (survey?.[list] ?? []).map((text) => ({ node, text })),
+      );
+      return [...Map.groupBy(pairs, ({ text }) => text)].map(
+        ([text, found]) => `on ${someOf(found.map(({ node }) => node))}: ${text}`,
+      );
+    };
+    const obstacles = [...(await uncoveredMembers(consul, this.#survey)), ...ofHosts("obstacles")];
+    if (registry.acl.tenants.size > 0)
+      obstacles.push(
+        "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
+      );
+    if (estimateMs > holdMs)
+      obstacles.push(
+        `requests would wait about ${formatDuration(estimateMs)}, but the sessions allow ${formatDuration(holdMs)}; delete unused keys, or give the sessions a longer TTL`,
+      );
+    const ofSite = this.#record.stage === "beside" ? await siteLosses(consul, registry.datacenter) : [];
+    return { obstacles, losses: [...ofSite, ...ofHosts("losses")] };
+  }
+
+  #assertStage(action: string, stage: Stage): void {
+    if (this.#record.stage === stage) return;
+    const next =
+      this.#record.stage === "finished"
+        ? "the move is finished"
+        : "Heddle is the authority; first run `heddle consul switch --back`";
+    throw refused(action, [next]);
+  }
+
+  #outcome(copy: Copy, ofSite: Findings = emptyCopy(), heldMs?: number): Outcome {
+    const ofHosts = copy.differences.length > 0 ? this.#survey.reports : new Map();
+    return outcomeOf(this.#record, copy, ofSite, ofHosts, heldMs);
+  }
+}
+
+/** A holder renews after half of its TTL, and gives its lock up after all of it. */
+function holdMsFor(sessions: Iterable<Pick<SessionSpec, "ttlMs">>): number {
+  return Iterator.from(sessions).reduce<number>(
+    (min, { ttlMs }) => Math.min(min, ttlMs / 2 || min),
+    holdMaxMs,
+  );
+}
+
+function assertAccepted(action: string, all: readonly Findings[], isForced: boolean): void {
+  const obstacles = all.flatMap((each) => each.obstacles);
+  const losses = all.flatMap((each) => each.losses);
+  if (obstacles.length > 0) throw refused(action, obstacles);
+  if (losses.length > 0 && !isForced) throw refused(action, losses, "; --force accepts what does not move");
+}
+
+function refused(action: string, [first, ...more]: readonly string[], advice = ""): FabricError {
+  const rest = more.length > 0 ? ` (and ${more.length} more, which --dry-run lists)` : "";
+  return new FabricError("MOVE_REFUSED", `${action}: ${first}${rest}${advice}`);
+}
+
+function changedMeanwhile(what: string): FabricError {
+  return new FabricError("MOVE_ABORTED", `${what} changed while all hosts held their requests`, {
+    fix: "find the client that writes past the agents, such as one of another datacenter",
+    details: { mayPass: true },
+  });
+}

@@ -1,0 +1,63 @@
+/** The server's part in a move from Consul. It only follows one key until a move begins, and loads the rest then. */
+import type { ApiHandler } from "../../../api/index.ts";
+import { detach } from "../../../base/defects/index.ts";
+import {
+  backendsPart,
+  questionsPart,
+  registryPart,
+  serverPart,
+  storePart,
+} from "../../../daemon/server/index.ts";
+import { PrefixMirror } from "../../../store/index.ts";
+import { moveKey } from "./keys.ts";
+import type { SiteMove } from "./site-move.ts";
+
+export const consulMovePart = serverPart({
+  name: "move from Consul",
+  needs: { storage: storePart, catalog: registryPart, questions: questionsPart, api: backendsPart },
+  async open(
+    { options, clock, log, teardown },
+    { storage: { store }, catalog: { registry }, questions, api },
+  ) {
+    const mirror: PrefixMirror = await PrefixMirror.open(store, moveKey, clock, () => follow());
+    teardown.add("record of the move from Consul", () => mirror.close());
+    const known = () => mirror.records.get("");
+    const unfinished = () => (known()?.includes('"stage":"finished"') ? undefined : known());
+    let loading: Promise<SiteMove> | undefined;
+    const load = () =>
+      (loading ??= import("./site-move.ts").then(({ SiteMove }) => {
+        const { dataDir } = options;
+        const limits = { acl: api.acl?.defaultPolicy ?? "off", valueBytesMax: api.kvValueBytesMax } as const;
+        return new SiteMove({
+          store,
+          registry,
+          clock,
+          log,
+          dataDir,
+          known,
+          ask: questions.ask.bind(questions),
+          ...limits,
+        });
+      }));
+    teardown.add("move from Consul", async () => (await loading)?.close());
+    const follow = () => {
+      if (unfinished())
+        detach(
+          "follow the move from Consul",
+          load().then((move) => move.recordChanged()),
+        );
+    };
+    const fenced =
+      (handle: ApiHandler): ApiHandler =>
+      (request) => {
+        const record = unfinished();
+        return record ? load().then((move) => move.write(record, handle, request)) : handle(request);
+      };
+    return {
+      start: follow,
+      backends: { writes: { around: (handle: ApiHandler) => api.writes.around(fenced(handle)) } },
+      operations: async () => (await import("./routes.ts")).consulMoveOperations(load),
+      status: async () => (await loading)?.status() ?? [],
+    };
+  },
+});

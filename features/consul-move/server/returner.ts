@@ -1,0 +1,173 @@
+/**
+ * Copies Heddle's data back to Consul.
+ *
+ * Consul cannot create a session with a given ID. A holder keeps its lock only if Consul still has its session. Any other held key
+ * goes to a guard: a session like the holder's that nobody renews. The key thus becomes free as if the holder had vanished.
+ */
+import { FabricError } from "../../../base/errors/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
+import { type KvRecord, registryLimits, type SessionEntry } from "../../../registry/index.ts";
+import { assertWhole, write } from "../consul-api.ts";
+import { compareKeys, type KeyChanges } from "./compare-keys.ts";
+import { type ConsulKey, delayedKeys, readAllKeys, readSessions, txnOperationsMax } from "./consul-keys.ts";
+import { type Copy, type CopyOptions, copyEntries, emptyCopy, inParallel } from "./copy-entries.ts";
+import { kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts";
+import { heddleApi } from "./heddle-api.ts";
+import { assertManages, kindsFor, type Sides } from "./importer.ts";
+import type { MoveRecord } from "./move-record.ts";
+
+/** Below Consul's default for the body of a transaction, with the growth of base64. */
+const txnBytesMax = 300 * 1024;
+/** Consul's default limit of a value. */
+const valueBytesMax = 512 * 1024;
+
+type GuardSpec = Pick<SessionEntry, "name" | "behavior" | "lockDelayMs" | "ttl">;
+/** Stands for the lock delay of a free key. */
+const delayGuard: GuardSpec = { name: "a lock delay", behavior: "release", lockDelayMs: 1, ttl: "" };
+
+/** `bulk` copies all but the locked keys while clients still write. `final` needs the hold. */
+export type ReturnStep = "dry run" | "bulk" | "final";
+
+export class Returner {
+  readonly #sides: Sides;
+  readonly #from: Side;
+  readonly #to: Side;
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+    this.#from = new Side(heddleApi(sides.store, sides.registry, sides.acl));
+    this.#to = new Side(sides.consul);
+  }
+
+  /** @throws MOVE_ABORTED, MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+  async copy({ own, skipped }: MoveRecord, step: ReturnStep): Promise<Copy> {
+    const { consul, registry } = this.#sides;
+    const ownToken = await assertManages(this.#sides);
+    const copy = emptyCopy();
+    const options: CopyOptions = {
+      from: this.#from,
+      to: this.#to,
+      stays: (subject, { content }) =>
+        skipped.includes(subject) ||
+        subject === `token ${ownToken}` ||
+        (step !== "final" && Boolean(content["Session"])),
+      isLeftOut: (subject, { content }) =>
+        own.includes(subject) || (step !== "final" && Boolean(content["Session"])),
+      isTaken: () => false,
+      isDryRun: step === "dry run",
+    };
+    await registry.barrier();
+    const [{ keys }] = await Promise.all([
+      readAllKeys(consul),
+      copyEntries(kindsFor(this.#sides, kindsBeforeSessions), options, copy),
+    ]);
+    const desired = registry.kvList("");
+    const { puts, deletes, difference } = compareKeys(desired, keys);
+    for (const [{ key, value }] of puts)
+      if (value.length > valueBytesMax)
+        copy.losses.push(`key ${key} needs a higher kv_max_value_size in Consul`);
+    const timed = desired.flatMap(({ key, lease }) => (lease ? key : []));
+    if (timed.length > 0)
+      copy.losses.push(`${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`);
+    const isFree = (entry: KvRecord | undefined) => entry?.session === undefined;
+    if (step === "bulk")
+      await this.#write(
+        puts.filter((pair) => pair.every(isFree)),
+        deletes.filter(isFree),
+      );
+    if (step === "final") await this.#writeWithLocks(keys);
+    await copyEntries(kindsAfterSessions, options, copy);
+    copy.differences.push(difference);
+    return copy;
+  }
+
+  async #writeWithLocks(existing: readonly ConsulKey[]): Promise<void> {
+    const { consul, registry } = this.#sides;
+    const sessions = await readSessions(consul);
+    const entries = registry.kvList("");
+    const delayed = new Set(
+      entries.flatMap(({ key, lockIndex }) => (lockIndex > 0 && registry.isLockDelayed(key) ? key : [])),
+    );
+    // Consul's own delay needs no guard, and would refuse one.
+    for (const key of await delayedKeys(consul, [...delayed])) delayed.delete(key);
+    const holderOf = ({ key, session }: KvRecord) => session ?? (delayed.has(key) ? "" : undefined);
+    const holders = new Map<string | undefined, string>();
+    await inParallel([...new Set(entries.flatMap((entry) => holderOf(entry) ?? []))], async (id) => {
+      holders.set(id, sessions.has(id) ? id : await this.#createGuard(registry.session(id) ?? delayGuard));
+    });
+    const desired = entries.map((entry) => {
+      const session = holders.get(holderOf(entry));
+      return session ? { ...entry, session } : entry;
+    });
+    const { puts, deletes } = compareKeys(desired, existing);
+    await this.#write(puts, deletes);
+    // They hold no key any more, so their end starts no lock delay.
+    const ended = [...sessions.keys()].filter((id) => !registry.session(id));
+    await inParallel(ended, (id) => write(consul, "PUT", `/v1/session/destroy/${id}`));
+  }
+
+  async #createGuard({ name, behavior, lockDelayMs, ttl }: GuardSpec): Promise<string> {
+    const { text } = await write(this.#sides.consul, "PUT", "/v1/session/create", {
+      Name: `Heddle's guard for ${name}`,
+      Behavior: behavior,
+      LockDelay: `${Math.max(1, lockDelayMs)}ms`,
+      TTL: ttl || `${registryLimits.sessionTtlMinMs}ms`,
+      NodeChecks: [],
+    });
+    return JSON.parse(text).ID;
+  }
+
+  /** Each write compares the key's index, so a server that was suspended during its command overwrites nothing. */
+  async #write(puts: KeyChanges<ConsulKey>["puts"], deletes: readonly ConsulKey[]): Promise<void> {
+    const isSimple = ([desired, current]: (typeof puts)[number]) =>
+      desired.session === current?.session && desired.value.length < txnBytesMax / 2;
+    const operation = (verb: string, { key, value, flags }: KvRecord, index = 0) =>
+      `{"KV":{"Verb":"${verb}","Key":${JSON.stringify(key)},"Index":${index},"Flags":${flags},"Value":"${Buffer.from(value).toString("base64")}"}}`;
+    const operations = [
+      ...deletes.map((current) =>
+        operation("delete-cas", { ...current, value: new Uint8Array(0) }, current.modifyIndex),
+      ),
+      ...puts.filter(isSimple).map(([desired, current]) => operation("cas", desired, current?.modifyIndex)),
+    ];
+    await inParallel(inBatches(operations), async (batch) => {
+      const answer = await this.#sides.consul.request("PUT", "/v1/txn", `[${batch.join(",")}]`);
+      if (answer.status === 409) throw refused(JSON.parse(answer.text).Errors?.[0]?.What);
+      assertWhole(this.#sides.consul, "/v1/txn", answer);
+    });
+    await inParallel(
+      puts.filter((pair) => !isSimple(pair)),
+      ([desired, current]) => this.#writeOne(desired, current),
+    );
+  }
+
+  async #writeOne({ key, value, flags, session }: KvRecord, current: ConsulKey | undefined): Promise<void> {
+    const { consul } = this.#sides;
+    const put = async (condition: string) => {
+      const path = `/v1/kv/${encodeURIComponent(key)}?flags=${flags}&${condition}`;
+      const { text } = assertWhole(consul, path, await consul.request("PUT", path, value));
+      if (text.trim() !== "true") throw refused(`key ${key} has changed, or is in its lock delay`);
+    };
+    if (session === current?.session) return put(`cas=${current?.modifyIndex ?? 0}`);
+    if (current?.session) await put(`release=${current.session}`);
+    if (session) await put(`acquire=${session}`);
+  }
+}
+
+function inBatches(operations: readonly string[]): string[][] {
+  const batches: string[][] = [];
+  let bytes = 0;
+  for (const operation of operations) {
+    const last = batches.at(-1);
+    const fits = last && last.length < txnOperationsMax && bytes + operation.length <= txnBytesMax;
+    bytes = (fits ? bytes : 0) + operation.length;
+    if (fits) last.push(operation);
+    else batches.push([operation]);
+  }
+  return batches;
+}
+
+function refused(why: string): FabricError {
+  return new FabricError("MOVE_ABORTED", `Consul refuses a write: ${why}`, {
+    details: { mayPass: true },
+  });
+}

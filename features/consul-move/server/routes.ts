@@ -1,0 +1,81 @@
+/** `/v1/heddle/consul/…`: the commands of a move from Consul, and the order that agents follow. */
+import * as z from "zod";
+import { json, models, type Operation, operation } from "../../../api/index.ts";
+import { type Outcome, orderPath, orderShape, outcomeShape } from "../messages.ts";
+import type { MoveCommand } from "./move-command.ts";
+import type { SiteMove } from "./site-move.ts";
+
+const outcome = outcomeShape.clone().register(models, { id: "ConsulMoveOutcome" });
+const answers = {
+  200: { description: "The result. The request lasts until the command has ended.", schema: outcome },
+};
+const flag = (description: string) => z.boolean().default(false).describe(description);
+const choices = {
+  dryRun: flag("Only report."),
+  force: flag(
+    "Accept what does not move, and the deletion of Heddle's copy after a doubtful answer of Consul.",
+  ),
+};
+
+export function consulMoveOperations(
+  load: () => Promise<Pick<SiteMove, "order" | "run">>,
+): readonly Operation[] {
+  const command = <Body extends z.ZodType>(
+    name: string,
+    summary: string,
+    body: Body,
+    work: (command: MoveCommand, body: z.output<Body>) => Promise<Outcome>,
+  ) =>
+    operation({
+      id: `${name}Consul`,
+      needs: "operator:write",
+      method: "POST",
+      path: `/v1/heddle/consul/${name}`,
+      summary: `${summary} The token also needs \`acl = "write"\`.`,
+      body,
+      answers,
+      async handle(call, input) {
+        // A command replaces tokens, and names keys.
+        call.rights().assert("acl", "", "write");
+        const run = (each: MoveCommand) => work(each, input.body as z.output<Body>);
+        return json(call, await (await load()).run(run, name !== "finish"));
+      },
+    });
+  return [
+    operation({
+      id: "consulOrder",
+      needs: "open",
+      method: "GET",
+      path: orderPath,
+      summary: "Shows the stage of the move from Consul, which agents follow.",
+      query: z.strictObject({ node: z.string().default("") }),
+      answers: { 200: { description: "The order for that node.", schema: orderShape } },
+      handle: async (call, { query }) => json(call, await (await load()).order(query.node)),
+    }),
+    command("import", "Copies Consul's data to Heddle.", z.strictObject(choices), (move, { dryRun, force }) =>
+      move.import({ isDryRun: dryRun, isForced: force }),
+    ),
+    command(
+      "redirect",
+      "Leads the clients of Consul's ports on some nodes to their agents.",
+      z.strictObject({
+        nodes: z.array(z.string()).default([]).describe("None means all."),
+        off: flag("End the redirect."),
+      }),
+      (move, { nodes, off }) => move.redirect(nodes, !off),
+    ),
+    command(
+      "switch",
+      "Makes Heddle the authority on all hosts together.",
+      z.strictObject({ ...choices, back: flag("Make Consul the authority again.") }),
+      (move, { dryRun, force, back }) =>
+        move[back ? "switchBack" : "switchToHeddle"]({ isDryRun: dryRun, isForced: force }),
+    ),
+    command(
+      "finish",
+      "Ends the move, after Consul has stopped.",
+      z.strictObject({ withoutSwitch: flag("Take the last import as Consul's final state.") }),
+      (move, { withoutSwitch }) => move.finish(withoutSwitch),
+    ),
+  ];
+}

@@ -1,0 +1,102 @@
+/** Asks the agents of the site how far they have followed the move. */
+import * as z from "zod";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
+import type { RegistryReads } from "../../../registry/index.ts";
+import { type ConsulApi, read } from "../consul-api.ts";
+import { type HostReport, hostReportShape, questionKind } from "../messages.ts";
+
+type Reply = { readonly json: string } | { readonly reason: string };
+
+export interface SiteHostsOptions {
+  readonly clock: Clock;
+  readonly registry: Pick<RegistryReads, "nodes" | "isLive">;
+  readonly ask: (nodes: readonly string[], json: string) => Promise<ReadonlyMap<string, Reply>>;
+}
+
+export interface Survey {
+  /** The nodes that take part in the move. */
+  readonly reports: ReadonlyMap<string, HostReport>;
+  /** The other live nodes, with the reason why they did not report. */
+  readonly silent: ReadonlyMap<string, string>;
+}
+
+const membersShape = z.array(z.object({ Name: z.string(), Status: z.number() }));
+/** Serf's states of a member. */
+const memberStatus = { alive: 1, left: 3 };
+const askAgainMs = 20;
+
+export class SiteHosts {
+  readonly #options: SiteHostsOptions;
+
+  constructor(options: SiteHostsOptions) {
+    this.#options = options;
+  }
+
+  /** Each agent first catches up with its order. */
+  survey(): Promise<Survey> {
+    const { registry } = this.#options;
+    const live = registry.nodes().filter(({ name, fabric }) => fabric && registry.isLive(name));
+    return this.#ask(
+      live.map(({ name }) => name),
+      true,
+    );
+  }
+
+  /** Resolves when these nodes have carried out the order of the round. @throws MOVE_ABORTED */
+  async confirm(nodes: readonly string[], round: number, waitMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + waitMs;
+    const pending = new Map(nodes.map((node) => [node, "it does not answer in time"]));
+    const askAll = async () => {
+      while (pending.size > 0 && clock.monotonicMs() < untilMs) {
+        const { reports, silent } = await this.#ask([...pending.keys()], false);
+        for (const [node, reason] of silent) pending.set(node, reason);
+        for (const [node, report] of reports) {
+          const why = report.round === round ? report.pending : "it has not read its order";
+          if (why === undefined) pending.delete(node);
+          else pending.set(node, why);
+        }
+        if (pending.size > 0) await clock.sleep(askAgainMs);
+      }
+    };
+    await waitAtMost(clock, waitMs, askAll());
+    const [first] = pending;
+    if (!first) return;
+    const others = pending.size > 1 ? `; neither has ${someOf([...pending.keys()].slice(1))}` : "";
+    throw new FabricError("MOVE_ABORTED", `node ${first[0]} has not confirmed (${first[1]})${others}`);
+  }
+
+  async #ask(nodes: readonly string[], isSurvey: boolean): Promise<Survey> {
+    const reports = new Map<string, HostReport>();
+    const silent = new Map<string, string>();
+    for (const [node, reply] of await this.#options.ask(
+      nodes,
+      JSON.stringify({ kind: questionKind, isSurvey }),
+    )) {
+      const { data } = hostReportShape.safeParse("json" in reply && parseJson(reply.json));
+      if (data) reports.set(node, data);
+      // An agent without the option knows the question as little as an earlier release does.
+      else if ("json" in reply || reply.reason.includes("earlier release")) silent.set(node, withoutOption);
+      else silent.set(node, reply.reason);
+    }
+    return { reports, silent };
+  }
+}
+
+export const withoutOption = "its agent runs without --beside-consul; set it up again with that option";
+
+/** Returns an obstacle for each member of Consul whose clients would not take part in a switch. */
+export async function uncoveredMembers(consul: ConsulApi, { reports, silent }: Survey): Promise<string[]> {
+  const members = await read(consul, "/v1/agent/members", membersShape);
+  return members.flatMap(({ Name, Status }) => {
+    const node = Name.toLowerCase();
+    if (Status === memberStatus.left || (Status === memberStatus.alive && reports.has(node))) return [];
+    if (Status !== memberStatus.alive)
+      return `Consul's member ${Name} has failed, and could return on the wrong side; start it, or run \`consul force-leave ${shellWord(Name)}\` if it is gone for good`;
+    const why =
+      silent.get(node) ?? "no agent of Heddle runs there; start it, or join the host with --beside-consul";
+    return `Consul's member ${Name} takes no part: ${why}`;
+  });
+}

@@ -1,0 +1,49 @@
+/** Finds the parts of a Consul site for which Heddle has no counterpart. */
+import { count, parseJson, someOf } from "../../../base/text/index.ts";
+import type { ConsulApi } from "../consul-api.ts";
+
+const configKinds = [
+  "service-defaults",
+  "proxy-defaults",
+  "service-router",
+  "service-splitter",
+  "service-resolver",
+  "ingress-gateway",
+  "terminating-gateway",
+  "api-gateway",
+  "http-route",
+  "tcp-route",
+  "mesh",
+  "exported-services",
+  "jwt-provider",
+  "inline-certificate",
+];
+
+/** A release that lacks a feature, or has it turned off, refuses its route. */
+export async function siteLosses(consul: ConsulApi, datacenter: string): Promise<string[]> {
+  const list = async (path: string): Promise<readonly unknown[]> => {
+    const { status, text } = await consul.request("GET", path);
+    const found = status === 200 && parseJson(text);
+    return Array.isArray(found) ? found : [];
+  };
+  const losses: string[] = [];
+  const note = (found: readonly unknown[], sentence: string) => found.length > 0 && losses.push(sentence);
+  const intentions = await list("/v1/connect/intentions");
+  note(
+    intentions,
+    `the service mesh has ${count(intentions.length, "intention")}, which Heddle does not enforce`,
+  );
+  for (const kind of configKinds)
+    note(
+      await list(`/v1/config/${kind}`),
+      `the configuration entries of the kind ${kind} belong to the service mesh`,
+    );
+  const others = (await list("/v1/catalog/datacenters")).map(String).filter((name) => name !== datacenter);
+  note(
+    others,
+    `WAN federation with ${someOf(others)} ends: their clients would still reach this Consul, and this site's clients no longer reach theirs`,
+  );
+  const peers = (await list("/v1/peerings")).map((peering) => String(Object(peering).Name));
+  note(peers, `the peering with ${someOf(peers)} ends`);
+  return losses;
+}

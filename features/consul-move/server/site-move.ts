@@ -1,0 +1,143 @@
+/** A server's work in a move: it runs the commands, ends a hold whose server is lost, and watches the Consul of its host. */
+import { type ApiHandler, type ApiRequest, type ComponentStatus, problemRows } from "../../../api/index.ts";
+import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { assertOffered, membersOf } from "../../../control/index.ts";
+import type { Log } from "../../../daemon/process/index.ts";
+import type { Registry } from "../../../registry/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { ConsulApi } from "../consul-api.ts";
+import { LocalConsul } from "../host/local-consul.ts";
+import { MoveFiles } from "../host/move-files.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { isHeld, type Order, type Outcome } from "../messages.ts";
+import { withCommandLock } from "./command-lock.ts";
+import { markOf, readAllKeys } from "./consul-keys.ts";
+import type { AclMode } from "./heddle-api.ts";
+import { LeftConsul } from "./left-consul.ts";
+import { MoveCommand } from "./move-command.ts";
+import { abortOf, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
+import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
+import { fenced } from "./write-fence.ts";
+
+const { watchEveryMs, catalogCopyEveryMs, commandLeaseMs, consulTimeoutMs } = consulMoveLimits;
+const heldWatchEveryMs = 250;
+
+export interface SiteMoveOptions {
+  readonly store: Store;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly dataDir: string;
+  readonly acl: AclMode;
+  readonly valueBytesMax: number | undefined;
+  readonly ask: SiteHostsOptions["ask"];
+  /** Returns the record as this server last saw it. */
+  readonly known: () => string | undefined;
+}
+
+export class SiteMove {
+  readonly #options: SiteMoveOptions;
+  readonly #left: LeftConsul;
+  /** Apart from the other runner, because a silent Consul must not delay the end of a hold. */
+  readonly #holdWatch: Runner;
+  readonly #consulWatch: Runner;
+  #catalogCopiedAtMs = 0;
+
+  constructor(options: SiteMoveOptions) {
+    const { clock, log } = options;
+    this.#options = options;
+    this.#left = new LeftConsul(clock);
+    this.#holdWatch = new Runner({
+      action: "end the hold of a lost server",
+      clock,
+      retryMs: heldWatchEveryMs,
+      pass: () => this.#endLostHold(),
+    });
+    // The operator stops Consul at some time, so a failure is no problem.
+    const pass = () => this.#watchConsul().catch((error: unknown) => log.debug({ error }, "watch Consul"));
+    this.#consulWatch = new Runner({ action: "watch Consul", clock, intervalMs: watchEveryMs, pass });
+  }
+
+  /** Call it after each change of the record. */
+  recordChanged(): void {
+    this.#holdWatch.request();
+    this.#consulWatch.start(0);
+  }
+
+  async close(): Promise<void> {
+    this.#consulWatch.stop();
+    await this.#holdWatch.close();
+  }
+
+  async order(node: string): Promise<Order> {
+    return orderOf((await readMove(this.#options.store)).record, node);
+  }
+
+  /** The command goes on if its client leaves. */
+  run(work: (command: MoveCommand) => Promise<Outcome>, needsConsul = true): Promise<Outcome> {
+    const { registry } = this.#options;
+    assertOffered("move from Consul", { movesFromConsul: true }, membersOf([], registry.servers()));
+    return this.#withConsul((consul) => this.#command(consul, 2 * commandLeaseMs, work), needsConsul);
+  }
+
+  write(known: string, handle: ApiHandler, request: ApiRequest) {
+    return fenced(this.#options.store, known, handle, request);
+  }
+
+  status(): readonly ComponentStatus[] {
+    const { stage, left } = parseMove(this.#options.known());
+    return problemRows("outdated consul", stage === "switched" ? this.#left.problems(left) : []);
+  }
+
+  #command<T>(consul: ConsulApi, waitMs: number, work: (command: MoveCommand) => Promise<T>): Promise<T> {
+    const { registry, clock, acl, valueBytesMax, ask } = this.#options;
+    return withCommandLock(this.#options.store, clock, waitMs, async (store) => {
+      const hosts = new SiteHosts({ clock, registry, ask });
+      return work(await MoveCommand.begin({ consul, store, registry, acl, valueBytesMax }, hosts, clock));
+    });
+  }
+
+  async #withConsul<T>(work: (consul: ConsulApi) => Promise<T>, isNeeded = true): Promise<T> {
+    const access = new MoveFiles(this.#options.dataDir).access();
+    if (!access && isNeeded && parseMove(this.#options.known()).stage !== "finished") throw withoutConsul();
+    if (!access) return work({ name: "Consul", request: () => Promise.reject(withoutConsul()) });
+    const consul = new LocalConsul(access, consulTimeoutMs);
+    return work(consul).finally(() => consul.close());
+  }
+
+  async #endLostHold(): Promise<void> {
+    const { store, known, log } = this.#options;
+    if (!isHeld(parseMove(known()).stage)) return;
+    this.#holdWatch.requestIn(heldWatchEveryMs);
+    const stored = await readMove(store);
+    if (stored.isBusy || !isHeld(stored.record.stage)) return;
+    if (await writeMove(store, stored, abortOf(stored.record)))
+      log.warn({}, "aborted a switch between Consul and Heddle, because its server is lost");
+  }
+
+  async #watchConsul(): Promise<void> {
+    const { store, clock, known } = this.#options;
+    const { stage, redirected, sessionIndex = 0 } = parseMove(known());
+    if (stage === "finished") return this.#consulWatch.stop();
+    await this.#withConsul(async (consul) => {
+      if (stage === "switched" || stage === "returning") await this.#left.renewSessions(consul, sessionIndex);
+      const stored = await readMove(store);
+      if (stored.isBusy) return;
+      const { record } = stored;
+      if (record.stage === "switched" && record.left) await this.#left.examine(consul, record.left);
+      else if (record.stage === "switched")
+        await writeMove(store, stored, { left: markOf(await readAllKeys(consul)) });
+      else if (redirected.length > 0 && clock.monotonicMs() - this.#catalogCopiedAtMs >= catalogCopyEveryMs) {
+        this.#catalogCopiedAtMs = clock.monotonicMs();
+        await this.#command(consul, 0, (command) => command.copyCatalog());
+      }
+    });
+  }
+}
+
+function withoutConsul(): FabricError {
+  return new FabricError("MOVE_REFUSED", "move from Consul: this server runs without --beside-consul", {
+    fix: "run the command on a server that was set up with that option",
+  });
+}

@@ -1,0 +1,35 @@
+/** Refuses the writes to Heddle's copy of keys, sessions, tokens, queries and external nodes while Consul is their authority. */
+import { unescape as percentDecode } from "node:querystring";
+import { type ApiHandler, type ApiResponse, pathOf } from "../../../api/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { Store } from "../../../store/index.ts";
+import { refusedHeader } from "../messages.ts";
+import { type MoveRecord, parseMove, readMove } from "./move-record.ts";
+
+/** Not anchored, because the router accepts several spellings of a path. Tenants own keys and tokens too. */
+const copiedPaths =
+  /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl(?!\/bootstrap)|heddle\/(?:kv|history|restore|tenants))\b/;
+
+/** @param known the record as this server last saw it, which may be outdated */
+export async function fenced(
+  store: Store,
+  known: string,
+  handle: ApiHandler,
+  request: Parameters<ApiHandler>[0],
+): Promise<ApiResponse> {
+  const path = percentDecode(pathOf(request.target));
+  const isOpen = ({ stage, round }: MoveRecord) =>
+    stage === "switched" || stage === "finished" || round === 0;
+  if (!copiedPaths.test(path) || isOpen(parseMove(known)) || isOpen((await readMove(store)).record))
+    return handle(request);
+  const error = new FabricError(
+    "MOVE_REFUSED",
+    "write to Heddle's copy: Consul is the authority for this data",
+    {
+      fix: "write to Consul, or first run `heddle consul switch`",
+    },
+  );
+  const isOwn = path.startsWith("/v1/heddle/");
+  const headers = { [refusedHeader]: "refused", "Content-Type": isOwn ? "application/json" : "text/plain" };
+  return { status: 409, headers, body: isOwn ? JSON.stringify(error) : error.message };
+}

@@ -1,0 +1,199 @@
+/** One server and one client agent of a real Consul move to Heddle, back, and there again. The tests follow each other. */
+import { randomUUID } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type Background, waitFor } from "../lab/command.ts";
+import { ConsulSite, consulProgram } from "../lab/consul-site.ts";
+import type { Host } from "../lab/host.ts";
+
+const patiently = { timeout: 30_000 };
+const appToken = randomUUID();
+const lockFlags = "18446744073709551615";
+let site: ConsulSite;
+let s1: Host;
+let c1: Host;
+let holder: Background;
+let queryId: string;
+
+const raw = async (host: Host, key: string) => (await site.http(host, `GET /v1/kv/${key}?raw`)).text;
+const heartbeat = (id: string) => site.ask(c1, `PUT /v1/agent/check/pass/${id}`);
+const lock = (host: Host, ...words: string[]) =>
+  host.start([consulProgram(), "lock", "-shell=false", ...words]);
+const holderOf = async (key: string) => (await site.ask(s1, `GET /v1/kv/${key}`))[0].Session;
+const register = (Name: string, Port: number) =>
+  site.ask(c1, "PUT /v1/agent/service/register", {
+    Name,
+    Port,
+    Check: { CheckID: Name, Name, TTL: "10m", Status: "passing" },
+  });
+
+beforeAll(async () => {
+  site = await ConsulSite.open({ hosts: ["s1", "c1"], consul: () => ({ client_addr: "0.0.0.0" }) });
+  [s1, c1] = [site.host("s1"), site.host("c1")];
+  const ofFile = { service: { name: "filed", port: 1, check: { ttl: "10m" } } };
+  writeFileSync(join(site.configDir(c1), "filed.json"), JSON.stringify(ofFile));
+  await site.ask(c1, "PUT /v1/agent/reload");
+  await heartbeat("service:filed");
+  await register("web", 80);
+  const probe = { TCP: `${s1.address}:8300`, Interval: "1h", Status: "passing" };
+  await site.ask(c1, "PUT /v1/agent/service/register", { Name: "probed", Port: 2, Check: probe });
+  await site.ask(s1, "PUT /v1/acl/policy", { Name: "app", Rules: 'key_prefix "app/" { policy = "write" }' });
+  await site.ask(s1, "PUT /v1/acl/role", { Name: "apps", Policies: [{ Name: "app" }] });
+  await site.ask(s1, "PUT /v1/acl/token", {
+    SecretID: appToken,
+    Roles: [{ Name: "apps" }],
+    ExpirationTTL: "1h",
+  });
+  await site.ask(s1, `PUT /v1/kv/app/color?flags=${lockFlags}`, "blue");
+  await site.ask(s1, "PUT /v1/kv/app/old", "1");
+  await site.ask(s1, "PUT /v1/catalog/register", {
+    Node: "rds",
+    Address: "192.0.2.7",
+    Service: { Service: "db", Port: 5432 },
+    Check: {
+      Name: "up",
+      Status: "passing",
+      ServiceID: "db",
+      Definition: { TCP: "192.0.2.7:5432", Interval: "5s" },
+    },
+  });
+  queryId = (
+    await site.ask(s1, "POST /v1/query", { Name: "front", Service: { Service: "web" }, DNS: { TTL: "1m" } })
+  ).ID;
+  holder = lock(c1, "jobs", "sleep", "900");
+  await waitFor("the lock", () => holderOf("jobs/.lock"));
+  await site.startHeddle();
+});
+afterAll(() => site?.dispose());
+
+test("Heddle takes Consul's datacenter, names and metadata, and leaves it its clients", async () => {
+  expect(await site.answering(c1)).toBe("Consul");
+  expect(site.row(c1)).toMatchObject({ state: "ok", summary: expect.stringContaining("import --dry-run") });
+  const nodes = await site.fabric.api(s1).json("GET", "/v1/catalog/nodes");
+  expect(nodes).toContainEqual(
+    expect.objectContaining({
+      Node: "c1",
+      Datacenter: "east",
+      Meta: expect.objectContaining({ rack: "rack of c1" }),
+    }),
+  );
+  const spare = await site.http(s1, "GET /v1/status/leader", {
+    origin: `http://${c1.address}:18500`,
+    curl: ["-m", "1"],
+  });
+  expect(spare.status).toBe(0);
+});
+
+test("a dry run lists the differences, and changes nothing", async () => {
+  const { stdout, status } = await site.tryMove("import --dry-run");
+  expect({ stdout, status }).toMatchObject({ status: 0 });
+  expect(stdout).toContain("create key: app/color, app/old, jobs/.lock");
+  expect(stdout).toContain("create service: c1/probed, c1/web");
+  expect(await site.fabric.api(s1).kvKeys()).toEqual([]);
+});
+
+test("a repeated import follows Consul's changes, and Heddle's copy takes no write", async () => {
+  await site.move("import");
+  await site.ask(s1, "DELETE /v1/kv/app/old");
+  const { differences, obstacles, losses } = await site.move("import");
+  const changed = differences.filter(({ counts }) => counts.create + counts.change + counts.delete > 0);
+  expect({ changed, obstacles, losses }).toMatchObject({
+    changed: [{ kind: "key", delete: ["app/old"] }],
+    obstacles: [],
+    losses: [],
+  });
+  await expect(site.fabric.api(s1).kvPut("app/color", "red")).rejects.toThrow("Consul is the authority");
+});
+
+test("a redirected host answers DNS itself, and passes HTTP on to Consul", async () => {
+  await site.move("redirect c1");
+  expect(site.dig(c1, "web.service.heddle")).toEqual([c1.address]);
+  expect(site.dig(s1, "web.service.heddle")).not.toContain(c1.address);
+  expect(await site.answering(c1)).toBe("Consul");
+  await register("late", 81);
+  await expect.poll(() => site.dig(c1, "late.service.consul"), patiently).toEqual([c1.address]);
+  await site.move("redirect --off");
+  expect(site.dig(c1, "web.service.heddle")).not.toContain(c1.address);
+  expect(holder.running).toBe(true);
+});
+
+test("the switch keeps keys, tokens, names, sessions and locks", async () => {
+  const session = await holderOf("jobs/.lock");
+  const delayed = (await site.ask(s1, "PUT /v1/session/create", { LockDelay: "60s" })).ID;
+  await site.ask(s1, `PUT /v1/kv/delayed?acquire=${delayed}`);
+  await site.ask(s1, `PUT /v1/session/destroy/${delayed}`);
+  expect(await site.move("switch")).toMatchObject({ stage: "switched" });
+  expect([await site.answering(s1), await site.answering(c1)]).toEqual(["Heddle", "Heddle"]);
+  const remote = await site.http(s1, "GET /v1/kv/app/color", {
+    token: appToken,
+    origin: `http://${c1.address}:8500`,
+  });
+  expect(remote.text).toContain(`"Flags":${lockFlags}`);
+  expect((await site.http(c1, "GET /v1/kv/jobs/.lock", { token: appToken })).status).toBe(403);
+  for (const name of ["web.service", "filed.service", "probed.service", "front.query", `${queryId}.query`])
+    expect(site.dig(s1, `${name}.consul`), name).toEqual([c1.address]);
+  expect(site.dig(c1, "db.service.consul")).toEqual(["192.0.2.7"]);
+  expect(await holderOf("jobs/.lock")).toBe(session);
+  expect(await lock(s1, "-timeout", "1s", "jobs", "true").ended).not.toBe(0);
+  expect(await site.ask(c1, `PUT /v1/kv/delayed?acquire=${session}`)).toBe(false);
+  expect(holder.running).toBe(true);
+});
+
+test("no client reaches the outdated Consul, whatever happens to the redirect", async () => {
+  expect((await site.tryMove("redirect --off")).stderr).toContain("switch --back");
+  expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");
+  const purge = await c1.runAsync(c1.heddle("down", "--purge", "--data-dir", c1.dataDir));
+  expect(purge.stderr).toContain("MOVE_REFUSED");
+  c1.run(["nft", "delete", "table", "inet", "heddle_consul"]);
+  await expect.poll(() => site.answering(c1), patiently).toBe("Heddle");
+});
+
+test("the status reports a write that has reached Consul past the agents", async () => {
+  await site.ask(s1, "PUT /v1/kv/stray", "1", { curl: ["--interface", "127.85.0.1"] });
+  await expect.poll(() => site.row(s1, "outdated consul")?.summary, patiently).toContain("written stray");
+});
+
+test("the way back brings all that was written, and no lock gets a second holder", async () => {
+  const session = await holderOf("jobs/.lock");
+  const newToken = (await site.ask(s1, "PUT /v1/acl/token", { Policies: [{ Name: "app" }] })).SecretID;
+  await site.ask(c1, "PUT /v1/kv/app/color", "green", { token: newToken });
+  await site.ask(c1, "PUT /v1/agent/service/deregister/late");
+  await register("later", 82);
+  await site.ask(c1, "PUT /v1/agent/service/maintenance/probed?enable=true&reason=test");
+  const later = (await site.ask(c1, "PUT /v1/session/create", { TTL: "30s" })).ID;
+  await site.ask(c1, `PUT /v1/kv/later?acquire=${later}`, "mine");
+  expect(await site.move("switch --back")).toMatchObject({ stage: "beside", losses: [] });
+  await site.move("redirect --off");
+  expect(await site.answering(c1)).toBe("Consul");
+  expect(await site.http(c1, "GET /v1/kv/app/color?raw", { token: newToken })).toEqual({
+    status: 200,
+    text: "green",
+  });
+  expect(Object.keys(await site.ask(c1, "GET /v1/agent/services"))).toEqual([
+    "filed",
+    "later",
+    "probed",
+    "web",
+  ]);
+  await expect.poll(() => site.dig(s1, "later.service.consul"), patiently).toEqual([c1.address]);
+  expect(site.dig(s1, "probed.service.consul")).toEqual([]);
+  expect(await holderOf("jobs/.lock")).toBe(session);
+  expect([await raw(s1, "later"), await raw(s1, "stray")]).toEqual(["mine", ""]);
+  expect(await site.ask(s1, `PUT /v1/kv/later?acquire=${session}`)).toBe(false);
+  expect(holder.running).toBe(true);
+});
+
+test("after the finish Heddle has Consul's ports, also when it restarts", async () => {
+  await site.move("switch");
+  await site.stopConsul();
+  expect(await site.move("finish")).toMatchObject({ stage: "finished" });
+  expect(holder.running).toBe(true);
+  expect(c1.run(["nft", "list", "table", "inet", "heddle_consul"])).not.toContain("dport set");
+  expect(await raw(c1, "app/color")).toBe("green");
+  await site.heddle(c1).stop();
+  await site.restartHeddle(c1);
+  expect(c1.run(["nft", "list", "tables"])).not.toContain("heddle_consul");
+  expect(await raw(c1, "app/color")).toBe("green");
+  await expect.poll(() => site.dig(c1, "later.service.consul"), patiently).toEqual([c1.address]);
+});

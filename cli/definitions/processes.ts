@@ -2,7 +2,6 @@
 import { type Command, Option } from "commander";
 import { logsToJournal } from "../../base/files/index.ts";
 import type { Role } from "../../daemon/index.ts";
-import { isRedirected } from "../../features/index.ts";
 import { backendNames } from "../../overlay/index.ts";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ProcessFlags, ServerFlags } from "../options.ts";
@@ -257,6 +256,7 @@ async function asProcess<Flags extends ProcessFlags>(
   try {
     await configured<Flags>(command, async (flags, reread) => {
       runDir = flags.runDir;
+      const { isRedirected } = await import("../../features/index.ts");
       // The clients of a redirected host depend on the move, whatever the configuration says.
       if (!flags.besideConsul && !isRedirected(flags.dataDir)) return run(flags, reread);
       const complete = await (await import("../beside-consul.ts")).followConsul(command, flags);

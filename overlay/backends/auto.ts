@@ -15,7 +15,8 @@ import {
 import type { RemoteNode } from "../desired.ts";
 import { vxlanDevice } from "../entry/ownership.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
-import { type DirectCandidate, pathKey } from "../path/path-prober.ts";
+import { pathKey } from "../path/path-key.ts";
+import type { DirectCandidate } from "../path/path-prober.ts";
 import { firstOf } from "../underlay.ts";
 import { type Backend, type BackendContext, type CarryResult, unable } from "./backend.ts";
 import { direct } from "./direct.ts";

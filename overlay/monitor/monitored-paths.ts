@@ -15,7 +15,7 @@ import {
 } from "../../base/addr/index.ts";
 import { backendOf, isSourceEncrypted, needsWireguard } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
-import { pathKey } from "../path/path-prober.ts";
+import { pathKey } from "../path/path-key.ts";
 import { probeBytesMax } from "../path/probe-marks.ts";
 import { fabricMtu, mtuMin, vxlanOverheadBytes } from "../underlay.ts";
 import { wireguardOverheadBytes } from "../wireguard/index.ts";

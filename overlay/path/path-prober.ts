@@ -25,6 +25,7 @@ import { vxlanDevice } from "../entry/ownership.ts";
 import { firstOf } from "../underlay.ts";
 import type { DemandSource } from "./path-demand.ts";
 import { type PathChoice, type PathWithHistory, recordPath } from "./path-history.ts";
+import { pathKey } from "./path-key.ts";
 import {
   afterLoss,
   afterPacket,
@@ -394,14 +395,6 @@ export class PathProber {
 
 function placeOf(link: string, ip: Ip | undefined): ProbePlace[] {
   return ip === undefined ? [] : [{ link, ip }];
-}
-
-export function pathKey({
-  node,
-  network,
-  family,
-}: Pick<DirectCandidate, "node" | "network" | "family">): string {
-  return `${family} ${node} ${network}`;
 }
 
 function addressKey({ node, family }: Pick<DirectCandidate, "node" | "family">): string {

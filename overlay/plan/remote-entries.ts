@@ -18,7 +18,8 @@ import type { FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../de
 import { isOurs, vxlanDevice } from "../entry/ownership.ts";
 import { entryLink, type TableEntry } from "../entry/table-entry.ts";
 import type { TablesObserved } from "../observed/observed.ts";
-import { type DirectCandidate, pathKey } from "../path/path-prober.ts";
+import { pathKey } from "../path/path-key.ts";
+import type { DirectCandidate } from "../path/path-prober.ts";
 import type { KernelFailure } from "../problem.ts";
 import { underlayMtu } from "../underlay.ts";
 import { vxlanProbeEntries, wireguardEntries } from "./wireguard-entries.ts";

@@ -9,6 +9,8 @@ export interface DnsHooks {
   readonly unreachable?: UnreachableAddresses;
   /** Containers of this host that are in no network of the fabric. The part `dns` reads it. */
   readonly guests?: GuestClients;
+  /** Returns true while the rights of the agent's token are still to come, so that hidden names are no problem. Any part may have it. */
+  awaitsRights?(): boolean;
 }
 
 export interface GuestClients {

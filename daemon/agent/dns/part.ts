@@ -112,12 +112,13 @@ export const dnsPart = agentPart({
       held ??= new HeldNames(connection.client, clock, views, networks);
       return held;
     };
+    const whyHidden = watchHiddenNames(rights.own, context);
     const uses = new AddressUses(connection.ask, clock);
     const dns = await DnsService.start(
       {
         limits: context.options.limits?.dns,
         catalog,
-        whyAllHidden: watchHiddenNames(rights.own, context),
+        whyAllHidden: () => (parts.hooks.some((hooks) => hooks.awaitsRights?.()) ? undefined : whyHidden()),
         nameCount: () => views.size,
         clock,
         kernel: context.kernel,

@@ -29,6 +29,8 @@ import { moveRow } from "./move-row.ts";
 import type { Redirect } from "./redirect.ts";
 import { planReturn } from "./return-registrations.ts";
 
+/** The round in which the first import copies. */
+const firstRound = 1;
 const { followEveryMs, heldFollowEveryMs, holdMaxMs, holdGraceMs, findingsMax } = consulMoveLimits;
 
 export interface HostMoveOptions {
@@ -79,6 +81,11 @@ export class HostMove {
     });
   }
 
+  /** True once this host has seen the first import. */
+  get isImported(): boolean {
+    return this.#progress.round > firstRound;
+  }
+
   catchUp(): void {
     this.#runner.request();
   }
@@ -113,6 +120,7 @@ export class HostMove {
     const { redirect, readOrder } = this.#options;
     try {
       await redirect.restore();
+      if (this.#progress.stage === "finished" && this.#doneRound === this.#progress.round) return;
       const order = await readOrder();
       this.#order = order ?? this.#order;
       if (order && !isAhead(this.#progress, order)) await this.#follow(order);

@@ -81,6 +81,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       });
       move.catchUp();
     },
+    awaitsRights: () => !move.isImported,
     status: () => [move.row()],
     answers: {
       [questionKind]: async (json: string) =>

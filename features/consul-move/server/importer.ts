@@ -88,6 +88,7 @@ export class Importer {
   /** The keys that had a holder at some read of this command. */
   readonly #locked = new Set<string>();
   #own: ReadonlySet<string> = new Set();
+  #index = 0;
 
   constructor(sides: Sides) {
     this.#sides = sides;
@@ -209,6 +210,12 @@ export class Importer {
   async #readKeys(hasSessions: boolean) {
     const { consul, registry } = this.#sides;
     const keys = await readAllKeys(consul);
+    if (keys.index < this.#index)
+      throw new FabricError(
+        "MOVE_ABORTED",
+        "Consul's keys have become older during the command, as after a restore",
+      );
+    this.#index = keys.index;
     const sessions = await readSessions(consul);
     const desired = keys.keys.flatMap((entry): KvRecord | [] => {
       if (entry.session === undefined) return entry;

@@ -50,7 +50,11 @@ export function consulMoveOperations(
       summary: "Shows the stage of the move from Consul, which agents follow.",
       query: z.strictObject({ node: z.string().default("") }),
       answers: { 200: { description: "The order for that node.", schema: orderShape } },
-      handle: async (call, { query }) => json(call, await (await load()).order(query.node)),
+      async handle(call, { query }) {
+        // Agents ask without a token, because theirs may not be imported yet.
+        if (call.rights().tenant !== undefined) call.rights().assert("operator", "", "read");
+        return json(call, await (await load()).order(query.node));
+      },
     }),
     command("import", "Copies Consul's data to Heddle.", z.strictObject(choices), (move, { dryRun, force }) =>
       move.import({ isDryRun: dryRun, isForced: force }),

@@ -1,0 +1,108 @@
+import { expect, test } from "vitest";
+import type { ConsulSettings } from "./consul-settings.ts";
+import { followSettings, type HostFacts } from "./follow-settings.ts";
+
+const listeners = { http: ["127.0.0.1:8500"], https: [], dns: ["127.0.0.1:8600"], grpc: [] };
+const plain: ConsulSettings = {
+  datacenter: "east",
+  node: "Web1",
+  address: "10.0.0.1",
+  meta: { rack: "row 7" },
+  dataDir: "/opt/consul",
+  listeners,
+  acl: "deny",
+  domains: ["consul"],
+  recursors: [],
+  scripts: "none",
+  tls: { cert: "", verifiesClients: false, clientCa: "" },
+  refusals: [],
+  losses: [],
+};
+const host: HostFacts = {
+  hasIpv6: true,
+  isConsulRoot: false,
+  configDir: "/etc/consul.d",
+  keyFile: undefined,
+  defaultTokenFile: undefined,
+};
+const https = { listeners: { ...listeners, https: ["0.0.0.0:8501"] } };
+const files = { cert: "/tls/cert.pem", verifiesClients: true, clientCa: "/tls/ca.pem" };
+
+function follow(
+  consul: Partial<ConsulSettings>,
+  given: Record<string, string> = {},
+  facts: Partial<HostFacts> = {},
+) {
+  return followSettings({ ...plain, ...consul }, { ...host, ...facts }, (key) => given[key]);
+}
+
+test("a plain agent gives Heddle its identity and its addresses", () => {
+  expect(follow({})).toEqual({
+    datacenter: "east",
+    node: "web1",
+    advertise: "10.0.0.1",
+    acl: "deny",
+    http: "127.0.0.1:8500",
+    dns: "127.0.0.1:8600",
+    "http-host": ["any"],
+    "node-meta": ["rack=row 7"],
+    "services-dir": "/etc/consul.d",
+  });
+});
+
+test.each<[Partial<ConsulSettings>, object]>([
+  [
+    { listeners: { ...listeners, http: ["0.0.0.0:8500"], dns: ["0.0.0.0:8600"] } },
+    { http: "127.0.0.1:8500", "plain-http": "[::]:8500", dns: "[::]:8600" },
+  ],
+  [
+    { listeners: { ...listeners, http: ["172.17.0.1:8500", "127.0.0.1:8500"] } },
+    { http: "127.0.0.1:8500", "plain-http": "172.17.0.1:8500" },
+  ],
+  [{ domains: ["sd.example.org", "consul"] }, { "dns-domain": ["sd.example.org"] }],
+  [
+    { ...https, tls: files },
+    {
+      https: "[::]:8501",
+      "https-cert": "/tls/cert.pem",
+      "https-key": "/tls/key.pem",
+      "https-client-ca": "/tls/ca.pem",
+    },
+  ],
+])("%j is followed", (consul, expected) => {
+  expect(follow(consul, {}, { keyFile: "/tls/key.pem" })).toMatchObject(expected);
+});
+
+test("programs are allowed only where Consul runs them as root too", () => {
+  expect(follow({ scripts: "all" })).not.toHaveProperty("enable-scripts");
+  expect(follow({ scripts: "files" })).not.toHaveProperty("enable-local-scripts");
+  expect(follow({ scripts: "files" }, {}, { isConsulRoot: true })).toMatchObject({
+    "enable-local-scripts": "true",
+  });
+});
+
+test("the operator's own settings stay", () => {
+  const twoAddresses = { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } };
+  const followed = follow(twoAddresses, { "services-dir": "/srv", dns: "0.0.0.0:8600", node: "web1" });
+  expect(["services-dir", "dns", "node"].filter((key) => key in followed)).toEqual([]);
+});
+
+test.each<[name: string, Partial<ConsulSettings>, given?: Record<string, string>]>([
+  ["node_name", { node: "web1.example.org" }],
+  ["datacenter", {}, { datacenter: "west" }],
+  ["acl", {}, { acl: "allow" }],
+  ["acl-token-file", {}, { "acl-token-file": "/etc/heddle/dns.token" }],
+  ["enable-scripts", { scripts: "files" }, { "enable-scripts": "true" }],
+  ["client_addr", { acl: "allow", listeners: { ...listeners, http: ["0.0.0.0:8500"] } }],
+  ["addresses.dns", { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } }],
+  ["ports.dns", { listeners: { ...listeners, dns: ["0.0.0.0:53"] } }],
+  ["http", {}, { http: "127.0.0.1:8510" }],
+  ["8502", { listeners: { ...listeners, grpc: ["127.0.0.1:8502"] } }, { grpc: "0.0.0.0:8502" }],
+  ["auto_encrypt", https],
+  ["key_file", { ...https, tls: files }],
+  ["verify_incoming", { acl: "off", tls: files, listeners: { ...https.listeners, http: [] } }],
+])("a conflict about %s is refused by that name", (name, consul, given) => {
+  expect(() => follow(consul, given)).toThrow(
+    expect.objectContaining({ code: "MOVE_SETTING_REFUSED", message: expect.stringContaining(name) }),
+  );
+});

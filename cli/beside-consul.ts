@@ -18,29 +18,34 @@ export async function followConsul<T extends ProcessFlags>(
   command: Command,
   first: T,
 ): Promise<(flags: T) => T> {
-  const { examineConsul, followSettings } = await loadConsulHost();
-  const consul = await examineConsul(first.dataDir, consulAddressOf(first.besideConsul));
+  const { examineConsul, followSettings, MoveFiles } = await loadConsulHost();
+  const files = new MoveFiles(first.dataDir);
+  const consul = isMoveFinished(first.dataDir)
+    ? undefined
+    : await examineConsul(first.dataDir, consulAddressOf(first.besideConsul));
   const optionOf = (key: string) => command.options.find((option) => option.name() === key);
-  const isMoving = !isMoveFinished(first.dataDir);
-  const complete = (flags: T): T => {
-    const values: Flags = flags as Flags;
-    const given = (key: string) => {
+  const givenIn = (flags: T) => (key: string) => {
+    const option = optionOf(key);
+    const value = option && (flags as Flags)[option.attributeName()];
+    return value === undefined || value === option?.defaultValue ? undefined : [value].flat().join(" ");
+  };
+  // After the finish the operator may change any setting.
+  const followed = (flags: T) =>
+    consul ? followSettings(consul.settings, consul.facts, givenIn(flags)) : files.followed();
+  const atStart = followed(first);
+  consul?.save();
+  if (consul) files.write("followed", { ...files.followed(), ...atStart });
+  return (flags) => {
+    const all = { ...(flags as Flags) };
+    for (const [key, value] of Object.entries(followed(flags))) {
       const option = optionOf(key);
-      const value = option && values[option.attributeName()];
-      return value === undefined || value === option?.defaultValue ? undefined : [value].flat().join(" ");
-    };
-    const all = { ...values };
-    for (const [key, value] of Object.entries(followSettings(consul.settings, consul.facts, given))) {
-      const option = optionOf(key);
-      if (option && value !== undefined) all[option.attributeName()] = option.isBoolean() ? true : value;
+      if (option && value !== undefined && givenIn(flags)(key) === undefined)
+        all[option.attributeName()] = option.isBoolean() ? true : value;
     }
-    for (const name of isMoving ? listeners.filter((each) => all[each] !== undefined) : []) {
+    for (const name of consul ? listeners.filter((each) => all[each] !== undefined) : []) {
       const { ip, port } = parseHostPort(name, String(all[name]));
       all[name] = printHostPort({ ip, port: port + spareOffset });
     }
-    return { ...all, isBesideConsul: isMoving } as unknown as T;
+    return { ...all, isBesideConsul: consul !== undefined } as unknown as T;
   };
-  complete(first);
-  consul.save();
-  return complete;
 }

@@ -106,6 +106,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly advertise?: string;
   readonly zone: string;
   readonly plainHttp?: string;
+  readonly plainHttpAgentToken?: boolean;
   readonly dns: string;
   readonly upstream?: readonly string[];
   readonly forward?: readonly string[];

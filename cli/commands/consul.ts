@@ -61,11 +61,14 @@ export async function finish(options: RemoteOptions & { readonly withoutSwitch?:
 }
 
 function run(options: RemoteOptions, name: string, body: object): Promise<Outcome> {
+  // The socket needs no token, and that of Consul's variables may not be imported yet.
+  if (options.http === undefined)
+    for (const variable of ["CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"]) delete process.env[variable];
   return connectServer({ ...options, timeoutMs }).json("POST", `/v1/heddle/consul/${name}`, body);
 }
 
 function report(options: MoveOptions, outcome: Outcome, conclusion: string): void {
-  const { differences, obstacles, losses, heldMs } = outcome;
+  const { differences, obstacles, losses, notes, heldMs } = outcome;
   const actions = ["create", "change", "delete"] as const;
   const rows = differences.map(({ kind, counts, same }) => [
     kind,
@@ -84,6 +87,7 @@ function report(options: MoveOptions, outcome: Outcome, conclusion: string): voi
     [
       rows.length > 0 && table(["KIND", "CREATE", "CHANGE", "DELETE", "SAME"], rows),
       options.dryRun && names.join("\n"),
+      notes.join("\n"),
       listed("This does not move:", losses),
       listed("This prevents the switch:", obstacles),
       options.dryRun && rows.length > 0

@@ -353,6 +353,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...dnsDomainsOption(flags),
     ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
     ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
+    ...(flags.plainHttpAgentToken && { sharesTokenByPlainHttp: true }),
     ...(flags.isBesideConsul && { isBesideConsul: true }),
     dns: parseHostPort("--dns", flags.dns),
     answers: {

@@ -150,6 +150,10 @@ export function agentOptions(command: Command): Command {
       "also serve the API without TLS on this address, for example 0.0.0.0:8500; needs ACLs that deny, and sends tokens in the clear",
     )
     .option(
+      "--plain-http-agent-token",
+      "give the agent's own token also to the requests that other machines send to --plain-http without one, as Consul does",
+    )
+    .option(
       "--dns <host:port>",
       "listen address for DNS queries of the host; 0.0.0.0 and [::] stand for all its addresses; containers use 169.254.1.1:53",
       "127.0.0.1:8600",

@@ -35,6 +35,8 @@ export async function besideConsul<Options extends SetupOptions>(
   const { examineConsul, followSettings, takenPorts } = await loadConsulHost();
   const address = consulAddressOf(options.besideConsul ?? stated);
   const consul = await examineConsul(dataDir, address);
+  // That token is Consul's, and Heddle knows it only after the import.
+  for (const name of ["CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"]) delete process.env[name];
   const ofOptions: Readonly<Record<string, string | undefined>> = {
     node: options.node,
     advertise: options.advertise,

@@ -207,7 +207,7 @@ const ofMachines = {
   /** The rollback deletes the table that refuses the networks which fill the conntrack table. */
   "conntrack-room": { since: "0.10.0" },
   "local-scripts": { since: "0.10.0", keys: ["enable-local-scripts"] },
-  "plain-http": { since: "0.10.0", keys: ["plain-http"] },
+  "plain-http": { since: "0.10.0", keys: ["plain-http", "plain-http-agent-token"] },
   "dns-domain": { since: "0.10.0", keys: ["dns-domain"] },
 } satisfies Readonly<Record<string, Omit<WayBack, "undo"> & { readonly since: string }>>;
 

@@ -144,6 +144,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly zone: string;
   /** A further address for the API in plain text, which serves clients only while the ACLs deny by default. */
   readonly plainHttp?: HostPort;
+  /** Requests to that address without a token have `aclToken`, also those of other machines. */
+  readonly sharesTokenByPlainHttp?: boolean;
   /** The site moves from Consul, which still has its ports. The listeners above have spare ones. */
   readonly isBesideConsul?: boolean;
   readonly dns: HostPort;

@@ -82,6 +82,7 @@ export const outcomeShape = findingsShape.extend({
   differences: z.array(
     differenceShape.extend({ counts: z.object({ create: z.int(), change: z.int(), delete: z.int() }) }),
   ),
+  notes: sentences.describe("Consequences that need no consent."),
   heldMs: z.number().optional().describe("Time for which a switch held requests; in a dry run, an estimate."),
 });
 /** The result of a command. Its differences name only the first entries. */

@@ -140,6 +140,11 @@ test("the switch keeps keys, tokens, names, sessions and locks", async () => {
   expect(holder.running).toBe(true);
 });
 
+test("a client on another machine has the default token, as in Consul", async () => {
+  const origin = `http://${c1.address}:8500`;
+  expect(await site.ask(s1, "GET /v1/catalog/service/web", undefined, { token: "", origin })).toHaveLength(1);
+});
+
 test("no client reaches the outdated Consul, whatever happens to the redirect", async () => {
   expect((await site.tryMove("redirect --off")).stderr).toContain("switch --back");
   expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");

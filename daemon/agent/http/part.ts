@@ -152,6 +152,7 @@ export const httpPart = agentPart({
           rights.ofRequest,
           clock,
           server?.api,
+          options.sharesTokenByPlainHttp,
         );
       await listenHttp(
         { ...handlers, tcp: around(handlers.tcp) },

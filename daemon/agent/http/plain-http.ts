@@ -1,8 +1,8 @@
 /**
  * `--plain-http`: the API without TLS for containers and other machines, like Consul's `client_addr`. Loaded only with that option.
  *
- * Always holds: a client beyond loopback is served only while the fabric's ACLs deny by default, and never has the agent's own
- * token. This is decided for each request, because the servers can change their policy while this agent runs.
+ * Always holds: a client beyond loopback is served only while the fabric's ACLs deny by default, and has the agent's own token only
+ * with `--plain-http-agent-token`. This is decided for each request, because the servers can change their policy while this agent runs.
  */
 import { unescape as percentDecode } from "node:querystring";
 import {
@@ -33,6 +33,7 @@ export class PlainHttp implements FurtherListener {
   readonly address: HostPort;
   readonly #rightsOf: RightsSource;
   readonly #clock: Clock;
+  readonly #sharesToken: boolean;
   #failure: unknown;
 
   /** @param server the server of this process, whose policy is known already. @throws DAEMON_INSECURE */
@@ -41,7 +42,9 @@ export class PlainHttp implements FurtherListener {
     rightsOf: RightsSource,
     clock: Clock,
     server?: { readonly acl?: { readonly defaultPolicy: string } },
+    sharesToken = false,
   ) {
+    this.#sharesToken = sharesToken;
     this.address = address;
     this.#rightsOf = rightsOf;
     this.#clock = clock;
@@ -65,7 +68,7 @@ export class PlainHttp implements FurtherListener {
         if (!isFabricError(error)) throw error;
         return plainText(500, `No cluster leader: ${error.message}`);
       }
-      if (secretOfRequest(request) !== "") return remote(request);
+      if (this.#sharesToken || secretOfRequest(request) !== "") return remote(request);
       return remote(changed(request, { headers: { ...request.headers, "x-consul-token": anonymousSecret } }));
     };
   }

@@ -16,6 +16,7 @@ import type { LocalConsul } from "../host/local-consul.ts";
 import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, isAhead, isHeld, type Order } from "../messages.ts";
+import { ConsulHeartbeats } from "./consul-heartbeats.ts";
 import { readRegistrations } from "./consul-registrations.ts";
 import type { Gate } from "./gate.ts";
 import {
@@ -46,6 +47,8 @@ export interface HostMoveOptions {
   readonly flush: () => Promise<unknown>;
   /** Returns undefined if no server answers in time. */
   readonly readOrder: () => Promise<Order | undefined>;
+  /** Gives this agent the token that Consul's agent now has for requests without one. */
+  readonly copyDefaultToken: () => Promise<void>;
   /** Listens on Consul's addresses. It can be repeated after a failure. */
   readonly takePorts: () => Promise<void>;
 }
@@ -53,6 +56,7 @@ export interface HostMoveOptions {
 export class HostMove {
   readonly #options: HostMoveOptions;
   readonly #runner: Runner;
+  readonly #heartbeats: Runner;
   #progress: Progress;
   #order: Order | undefined;
   /** The round whose order is carried out. */
@@ -67,9 +71,17 @@ export class HostMove {
     this.#options = options;
     this.#progress = options.files.progress();
     this.#setGate(holdMaxMs);
+    const { consul, registrations, clock } = options;
+    const heartbeats = new ConsulHeartbeats(registrations, clock);
+    this.#heartbeats = new Runner({
+      action: "pass heartbeats on to Consul",
+      clock,
+      // The operator stops Consul at some time.
+      pass: () => heartbeats.send(consul(), this.#progress.copied).catch(() => undefined),
+    });
     this.#runner = new Runner({
       action: "follow the move from Consul",
-      clock: options.clock,
+      clock,
       intervalMs: followEveryMs,
       hasOwnStatus: true,
       pass: () => this.#pass(),
@@ -91,6 +103,7 @@ export class HostMove {
   }
 
   close(): Promise<void> {
+    this.#heartbeats.stop();
     return this.#runner.close();
   }
 
@@ -142,8 +155,11 @@ export class HostMove {
     const isNew = this.#doneRound !== round;
     if (stage === "beside") {
       const isDue = round > 0 && (isNew || clock.monotonicMs() - this.#copiedAtMs >= followEveryMs / 2);
-      // The way out must not depend on Consul.
-      if (!order.isRedirected) await this.#setRedirect(false);
+      if (!order.isRedirected) {
+        await this.#setRedirect(false);
+        // The way out must not depend on Consul.
+        this.#doneRound = round;
+      }
       if (isDue) await this.#copy("import");
       if (isDue && isNew) await flush();
       if (order.isRedirected) await this.#setRedirect(true);
@@ -157,8 +173,10 @@ export class HostMove {
       const [obstacle] = await this.#copy(stage === "switching" ? "import" : "return");
       if (obstacle) throw stuck(obstacle);
       await flush();
-    } else if (stage === "switched") await redirect.turnOn();
-    else if (stage === "finished" && isNew) await this.#finish();
+    } else if (stage === "switched") {
+      await redirect.turnOn();
+      this.#heartbeats.request();
+    } else if (stage === "finished" && isNew) await this.#finish();
     this.#doneRound = round;
   }
 
@@ -200,6 +218,7 @@ export class HostMove {
   /** Returns the obstacles. */
   async #copy(direction: "import" | "return"): Promise<readonly string[]> {
     const { files, clock } = this.#options;
+    if (direction === "import") await this.#options.copyDefaultToken();
     const { plan } = await this.#plan(direction);
     const save = (subjects: readonly string[]) => {
       const progress = { ...this.#progress, copied: [...new Set(subjects)].sort() };

@@ -100,14 +100,16 @@ export function planImport(
     plan.obstacles.push(`Consul's API hides ${hidden}; give this host a token that reads all services`);
 
   registerChecks(planChecks(""));
-  for (const [id, { kind, definition }] of consul.services) {
+  for (const [id, { kind, isNative, hasOverriddenTags, definition }] of consul.services) {
     const current = state.service(id);
     if (kind !== "") plan.losses.push(`service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
     else if (current?.meta[registrarMeta.source])
       plan.obstacles.push(`service ${id} is also that of a container's labels; remove one of the two`);
     else {
-      if (definition.enableTagOverride) plan.losses.push(tagOverrideWarning(definition.name));
+      if (hasOverriddenTags) plan.losses.push(tagOverrideWarning(definition.name));
+      if (isNative)
+        plan.losses.push(`service ${id} is native to the service mesh, and gets no certificates from Heddle`);
       const changedChecks = planChecks(id);
       if (!changedChecks) continue;
       plan.copied.push(`service ${id}`);

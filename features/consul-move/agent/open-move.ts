@@ -9,6 +9,7 @@ import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon
 import { type HostPort, parseHostPort } from "../../../daemon/index.ts";
 import { anonymousSecret } from "../../../registry/index.ts";
 import { tokenFix } from "../consul-api.ts";
+import { readDefaultToken } from "../host/default-token.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
 import { redirectTableName, spareOffset } from "../host/places.ts";
@@ -58,6 +59,14 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     registrations: needs.registrations,
     flush: needs.flush,
     readOrder: async () => waitInBackground(clock, orderTimeoutMs, readOrder(ofHttp()?.api, needs.node)),
+    async copyDefaultToken() {
+      if (settings.acl === "off") return;
+      const secret = await readDefaultToken(consul());
+      if (secret === options.aclToken?.current) return;
+      files.write("defaultToken", secret);
+      options.aclToken?.set(secret);
+      await needs.flush();
+    },
     async takePorts() {
       if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
       hasHttpPorts = true;

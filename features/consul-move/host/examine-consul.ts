@@ -1,17 +1,17 @@
 /** Reads the Consul agent of this host for `--beside-consul`, and saves what a later start needs without it. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
-import { parseJson } from "../../../base/text/index.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type ConsulSettings, readSettings } from "./consul-settings.ts";
+import { readDefaultToken } from "./default-token.ts";
 import type { HostFacts } from "./follow-settings.ts";
 import { type ConsulAccess, LocalConsul } from "./local-consul.ts";
 import { MoveFiles } from "./move-files.ts";
-import { isFinished, isRedirected } from "./places.ts";
+import { isRedirected } from "./places.ts";
 
 /** The folders of Consul's packages, of the usual roles of Ansible and Puppet, and of its image. */
 const configDirs = [
@@ -42,24 +42,22 @@ export async function examineConsul(dataDir: string, address: string | undefined
   const { defaultToken: tokenPath } = files.paths;
   const kept = (settings: ConsulSettings, save: () => void) => ({
     settings,
-    facts: factsOf(settings, existsSync(tokenPath) ? tokenPath : undefined),
+    facts: factsOf(settings, tokenPath),
     save,
   });
-  if (saved && isFinished(dataDir)) return kept(saved, () => undefined);
   const access = accessOf(address, files.access());
   const saveAccess = () => files.write("access", access);
   if (saved && isRedirected(dataDir)) return kept(saved, saveAccess);
   const consul = new LocalConsul(access, consulMoveLimits.localTimeoutMs);
   try {
     const settings = await readSettings(consul);
-    const token = settings.acl === "off" ? undefined : await defaultTokenOf(consul);
+    const token = settings.acl === "off" ? undefined : await readDefaultToken(consul);
     return {
       settings,
-      facts: factsOf(settings, token && tokenPath),
+      facts: factsOf(settings, tokenPath),
       save() {
         saveAccess();
         if (token) files.write("defaultToken", token);
-        else rmSync(tokenPath, { force: true });
         files.write("settings", settings);
       },
     };
@@ -106,18 +104,7 @@ function localUrl(address: string): string {
   );
 }
 
-/** Consul hides that token among its settings, but shows it to a request without a token. */
-async function defaultTokenOf(consul: LocalConsul): Promise<string | undefined> {
-  const { status, text } = await consul.request("GET", "/v1/acl/token/self", undefined, "");
-  if (status === 403) return undefined;
-  const { SecretID } = Object(parseJson(text));
-  if (typeof SecretID === "string") return SecretID === "anonymous" ? undefined : SecretID;
-  throw new FabricError("MOVE_REQUEST_REFUSED", `ask Consul for its default token: ${text.slice(0, 200)}`, {
-    fix: "try again when Consul has a leader",
-  });
-}
-
-function factsOf({ dataDir, tls }: ConsulSettings, defaultTokenFile: string | undefined): HostFacts {
+function factsOf({ dataDir, tls }: ConsulSettings, defaultTokenFile: string): HostFacts {
   return {
     hasIpv6: existsSync("/proc/net/if_inet6"),
     // Consul itself creates this file.

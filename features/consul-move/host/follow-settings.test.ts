@@ -23,7 +23,7 @@ const host: HostFacts = {
   isConsulRoot: false,
   configDir: "/etc/consul.d",
   keyFile: undefined,
-  defaultTokenFile: undefined,
+  defaultTokenFile: "/data/default.token",
 };
 const https = { listeners: { ...listeners, https: ["0.0.0.0:8501"] } };
 const files = { cert: "/tls/cert.pem", verifiesClients: true, clientCa: "/tls/ca.pem" };
@@ -47,13 +47,14 @@ test("a plain agent gives Heddle its identity and its addresses", () => {
     "http-host": ["any"],
     "node-meta": ["rack=row 7"],
     "services-dir": "/etc/consul.d",
+    "acl-token-file": "/data/default.token",
   });
 });
 
 test.each<[Partial<ConsulSettings>, object]>([
   [
     { listeners: { ...listeners, http: ["0.0.0.0:8500"], dns: ["0.0.0.0:8600"] } },
-    { http: "127.0.0.1:8500", "plain-http": "[::]:8500", dns: "[::]:8600" },
+    { http: "127.0.0.1:8500", "plain-http": "[::]:8500", "plain-http-agent-token": "true", dns: "[::]:8600" },
   ],
   [
     { listeners: { ...listeners, http: ["172.17.0.1:8500", "127.0.0.1:8500"] } },

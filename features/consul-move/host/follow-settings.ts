@@ -23,8 +23,8 @@ export interface HostFacts {
   readonly configDir: string | undefined;
   /** The file with the private key of Consul's certificate. */
   readonly keyFile: string | undefined;
-  /** The file with the default token of the Consul agent, if that has one. */
-  readonly defaultTokenFile: string | undefined;
+  /** The file in which the agent keeps the default token of Consul's agent. */
+  readonly defaultTokenFile: string;
 }
 
 /** Returns the value that the operator has given a key, with spaces between the values of a list. */
@@ -55,10 +55,12 @@ export function followSettings(consul: ConsulSettings, host: HostFacts, given: G
     "dns-domain": domains.length > 0 ? domains : undefined,
     upstream: consul.recursors.length > 0 ? consul.recursors : undefined,
     "services-dir": host.configDir,
-    "acl-token-file": host.defaultTokenFile,
+    "acl-token-file": consul.acl === "off" ? undefined : host.defaultTokenFile,
   };
-  if (consul.acl !== "off" && !host.defaultTokenFile && given("acl-token-file"))
-    throw refused("acl-token-file gives rights to clients without a token, which Consul does not; remove it");
+  if (consul.acl !== "off" && (given("acl-token-file") ?? host.defaultTokenFile) !== host.defaultTokenFile)
+    throw refused(
+      "acl-token-file would replace Consul's default token; remove it until the move is finished",
+    );
   return Object.fromEntries(Object.entries(all).filter(([key]) => given(key) === undefined));
 }
 
@@ -112,6 +114,7 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
   return {
     ...one("http", "addresses.http", local && [local]),
     ...one("plain-http", "addresses.http", further),
+    "plain-http-agent-token": further.length > 0 ? "true" : undefined,
     ...one("https", "addresses.https", https),
     ...one("dns", "addresses.dns", dns),
   };

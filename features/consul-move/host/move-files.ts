@@ -6,6 +6,7 @@ import { makeDirectory, readText, writeWhole } from "../../../base/files/index.t
 import { parseJson } from "../../../base/text/index.ts";
 import { stageShape } from "../messages.ts";
 import { type ConsulSettings, settingsShape } from "./consul-settings.ts";
+import type { FollowedSettings } from "./follow-settings.ts";
 import type { ConsulAccess } from "./local-consul.ts";
 import { movePaths } from "./places.ts";
 
@@ -38,6 +39,10 @@ export class MoveFiles {
 
   settings(): ConsulSettings | undefined {
     return readFile(this.paths.settings, settingsShape);
+  }
+
+  followed(): FollowedSettings {
+    return readFile(this.paths.followed, z.record(z.string(), z.string().or(z.array(z.string())))) ?? {};
   }
 
   progress(): Progress {

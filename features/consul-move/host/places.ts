@@ -14,6 +14,8 @@ export function movePaths(dataDir: string) {
     /** The address of Consul, and the token for it. */
     access: join(folder, "access.json"),
     settings: join(folder, "settings.json"),
+    /** The options that the last start took from these settings. They stay after the finish. */
+    followed: join(folder, "followed.json"),
     progress: join(folder, "progress.json"),
     /** Exists while the host is redirected. The unit heddle-consul-redirect loads it at boot. */
     redirect: join(folder, "redirect.nft"),

@@ -13,6 +13,8 @@ export interface ConsulKey extends KvRecord {
 export interface ConsulKeys {
   readonly index: number;
   readonly keys: readonly ConsulKey[];
+  /** The names that are not UTF-8, as Consul shows them. */
+  readonly garbled: readonly string[];
 }
 
 interface KeyJson {
@@ -39,7 +41,13 @@ export async function readAllKeys(consul: ConsulApi): Promise<ConsulKeys> {
     modifyIndex: ModifyIndex,
     ...(Session && { session: Session }),
   }));
-  return { index, keys };
+  // Go writes this escape only for invalid bytes.
+  const garbled = [
+    ...(text.includes("\\ufffd") ? text : "").matchAll(
+      /"Key": ?("(?:[^"\\]|\\[^u]|\\u(?!fffd))*\\ufffd(?:[^"\\]|\\.)*")/g,
+    ),
+  ];
+  return { index, keys, garbled: garbled.map(([, name = ""]) => JSON.parse(name)) };
 }
 
 /** A missing key has the index of the last change to any key, and costs Consul no scan. */

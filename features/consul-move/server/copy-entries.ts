@@ -14,10 +14,11 @@ export interface Copy extends Findings {
   readonly differences: Difference[];
   /** The entries that the target lacks because it refused them, as `NOUN NAME`. */
   readonly skipped: string[];
+  readonly notes: string[];
 }
 
 export function emptyCopy(): Copy {
-  return { differences: [], obstacles: [], losses: [], skipped: [] };
+  return { differences: [], obstacles: [], losses: [], skipped: [], notes: [] };
 }
 
 export interface CopyOptions {

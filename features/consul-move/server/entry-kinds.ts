@@ -200,6 +200,13 @@ const tokens: EntryKind = {
 
 const checkFields = ["CheckID", "Name", "Status", "Notes", "Output", "ServiceID", "Definition"];
 
+/** Consul's catalog takes any word, and treats an unknown one like a warning. */
+function withKnownStatus(check: Json): Json {
+  return check["Status"] === "passing" || check["Status"] === "critical"
+    ? check
+    : { ...check, Status: "warning" };
+}
+
 /** A node without an agent, with its services and checks. */
 const externalNodes: EntryKind = {
   noun: "external node",
@@ -222,10 +229,10 @@ const externalNodes: EntryKind = {
           "ID",
           serviceFields,
         ),
-        Checks: byId(checksOf.get(shown["Node"]) ?? [], "CheckID", checkFields),
+        Checks: byId((checksOf.get(shown["Node"]) ?? []).map(withKnownStatus), "CheckID", checkFields),
       };
-      const loss = services.some(({ Kind }) => Kind)
-        ? "its proxies and gateways are part of the service mesh"
+      const loss = services.some(({ Kind, Connect }) => Kind || Object(Connect).Native)
+        ? "its proxies, gateways and native services are part of the service mesh"
         : undefined;
       return { name: String(shown["Node"]).toLowerCase(), content, shown, loss };
     });

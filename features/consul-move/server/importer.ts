@@ -141,6 +141,8 @@ export class Importer {
         changes.puts.map(([desired]) => desired),
       ),
     );
+    for (const key of new Set(keys.garbled))
+      copy.obstacles.push(`the name of key ${key} is not UTF-8; rename or delete it in Consul`);
     for (const [id, spec] of sessions) {
       const flaw = ImportWriter.flawOf(spec);
       if (flaw) copy.obstacles.push(`session ${id} cannot be copied: ${flaw}`);

@@ -39,6 +39,7 @@ export function outcomeOf(
     differences,
     obstacles: findings("obstacles"),
     losses: findings("losses"),
+    notes: copy.notes,
     heldMs,
   };
 }

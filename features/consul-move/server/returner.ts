@@ -44,6 +44,7 @@ export class Returner {
     const { consul, registry } = this.#sides;
     const ownToken = await assertManages(this.#sides);
     const copy = emptyCopy();
+    const sessions = await readSessions(consul);
     const options: CopyOptions = {
       from: this.#from,
       to: this.#to,
@@ -52,7 +53,8 @@ export class Returner {
         subject === `token ${ownToken}` ||
         (step !== "final" && Boolean(content["Session"])),
       isLeftOut: (subject, { content }) =>
-        own.includes(subject) || (step !== "final" && Boolean(content["Session"])),
+        own.includes(subject) ||
+        (Boolean(content["Session"]) && (step !== "final" || !sessions.has(String(content["Session"])))),
       isTaken: () => false,
       isDryRun: step === "dry run",
     };
@@ -69,21 +71,28 @@ export class Returner {
     const timed = desired.flatMap(({ key, lease }) => (lease ? key : []));
     if (timed.length > 0)
       copy.losses.push(`${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`);
+    const guarded = desired.flatMap(({ key, session }) => (session && !sessions.has(session) ? key : []));
+    if (guarded.length > 0)
+      copy.notes.push(
+        `The holders of ${someOf(guarded)} lose their locks, because Consul lacks their sessions.`,
+      );
     const isFree = (entry: KvRecord | undefined) => entry?.session === undefined;
     if (step === "bulk")
       await this.#write(
         puts.filter((pair) => pair.every(isFree)),
         deletes.filter(isFree),
       );
-    if (step === "final") await this.#writeWithLocks(keys);
+    if (step === "final") await this.#writeWithLocks(keys, sessions);
     await copyEntries(kindsAfterSessions, options, copy);
     copy.differences.push(difference);
     return copy;
   }
 
-  async #writeWithLocks(existing: readonly ConsulKey[]): Promise<void> {
+  async #writeWithLocks(
+    existing: readonly ConsulKey[],
+    sessions: ReadonlyMap<string, unknown>,
+  ): Promise<void> {
     const { consul, registry } = this.#sides;
-    const sessions = await readSessions(consul);
     const entries = registry.kvList("");
     const delayed = new Set(
       entries.flatMap(({ key, lockIndex }) => (lockIndex > 0 && registry.isLockDelayed(key) ? key : [])),

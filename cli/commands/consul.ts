@@ -21,7 +21,7 @@ export async function importFromConsul(options: MoveOptions): Promise<void> {
   report(
     options,
     outcome,
-    `Consul is still the authority, and the agents keep copying their registrations. Next, run ${next}.`,
+    `Consul is still the authority, and the agents keep copying their registrations. Next, ${outcome.obstacles.length > 0 ? "remove the obstacles, and " : ""}run ${next}.`,
   );
 }
 
@@ -55,8 +55,11 @@ export async function switchSides(options: MoveOptions & { readonly back?: boole
   report(options, outcome, stage === "finished" ? "The move is finished." : result);
 }
 
-export async function finish(options: RemoteOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
-  const outcome = await run(options, "finish", { withoutSwitch: options.withoutSwitch ?? false });
+export async function finish(options: MoveOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
+  const outcome = await run(options, "finish", {
+    withoutSwitch: options.withoutSwitch ?? false,
+    force: options.force ?? false,
+  });
   print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
 }
 

@@ -68,5 +68,6 @@ export function defineConsul(program: Command): void {
       "--without-switch",
       "take the last import as Consul's final state; later writes and all locks are lost",
     )
+    .option("--force", "with --without-switch: accept an import that is outdated or lacks something")
     .action(async (options) => (await commands()).finish(options));
 }

@@ -31,7 +31,9 @@ const register = (Name: string, Port: number) =>
 beforeAll(async () => {
   site = await ConsulSite.open({ hosts: ["s1", "c1"], consul: () => ({ client_addr: "0.0.0.0" }) });
   [s1, c1] = [site.host("s1"), site.host("c1")];
-  const ofFile = { service: { name: "filed", port: 1, check: { ttl: "10m" } } };
+  const ofFile = {
+    service: { name: "filed", port: 1, check: { ttl: "10m" }, token: site.tokens.management },
+  };
   writeFileSync(join(site.configDir(c1), "filed.json"), JSON.stringify(ofFile));
   await site.ask(c1, "PUT /v1/agent/reload");
   await heartbeat("service:filed");

@@ -103,6 +103,21 @@ export async function readRegistrations(consul: ConsulApi, dataDir: string): Pro
   };
 }
 
+const catalogShape = z.object({ Services: z.record(z.string(), z.unknown()).nullable() }).nullable();
+
+/** Returns a sentence for each service that Consul's ACLs keep out of its catalog. Heddle would publish it. */
+export async function unpublished(
+  consul: ConsulApi,
+  node: string,
+  { services }: ConsulRegistrations,
+): Promise<string[]> {
+  const found = await read(consul, `/v1/catalog/node/${encodeURIComponent(node)}`, catalogShape);
+  const missing = [...services.keys()].filter((id) => !Object.hasOwn(found?.Services ?? {}, id));
+  return missing.map(
+    (id) => `service ${id} is not in Consul's catalog, and would appear; check its token, or deregister it`,
+  );
+}
+
 /** The files have every field, also those that this release of Heddle does not know. `H2PingUseTLS` defaults to true. */
 function probeFields(type: Json): Json {
   return { ...(withoutZeros(type) as Json), ...(type["H2PING"] ? pick(type, "H2PingUseTLS") : {}) };

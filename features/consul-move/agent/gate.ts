@@ -69,7 +69,7 @@ export class Gate {
     this.#wake();
   }
 
-  /** Answers the blocking queries at once, and closes each connection after its response, until the next `open`. */
+  /** Ends the blocking queries, keeps further ones short, and closes each connection after its response, until the next `open`. */
   drain(): void {
     this.#isDraining = true;
     this.#wake();
@@ -99,7 +99,7 @@ export class Gate {
       }
       const handle = side === "consul" ? consul : heddle;
       if (isRead) {
-        const response = await this.#read(handle, request, isRepeated || this.#isDraining);
+        const response = await this.#read(handle, request, isRepeated);
         if (response) return response;
         continue;
       }
@@ -147,7 +147,8 @@ export class Gate {
     if (isAtOnce && target !== path)
       return [path, without(/^(?:index|hash)=/).join("&")].filter(Boolean).join("?");
     if (this.#known && this.#known.untilMs < this.#options.clock.monotonicMs()) this.#known = undefined;
-    if (index === undefined || !this.#known || this.#known.indexes.has(`${path} ${index}`)) return target;
+    const isForeign = this.#known !== undefined && !this.#known.indexes.has(`${path} ${index}`);
+    if (index === undefined || !(isForeign || this.#isDraining)) return target;
     return `${path}?${[...without(/^wait=/), "wait=1s"].join("&")}`;
   }
 

@@ -17,7 +17,7 @@ import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, isAhead, isHeld, type Order } from "../messages.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
-import { readRegistrations } from "./consul-registrations.ts";
+import { type ConsulRegistrations, readRegistrations, unpublished } from "./consul-registrations.ts";
 import type { Gate } from "./gate.ts";
 import {
   carryOut,
@@ -219,6 +219,7 @@ export class HostMove {
   async #copy(direction: "import" | "return"): Promise<readonly string[]> {
     const { files, clock } = this.#options;
     if (direction === "import") await this.#options.copyDefaultToken();
+    else await this.#reloadConsul();
     const { plan } = await this.#plan(direction);
     const save = (subjects: readonly string[]) => {
       const progress = { ...this.#progress, copied: [...new Set(subjects)].sort() };
@@ -235,28 +236,48 @@ export class HostMove {
     return last;
   }
 
+  /** A `consul reload` since the switch has reached Heddle. If this fails, the copy registers what Consul lacks. */
+  async #reloadConsul(): Promise<void> {
+    const { consul, registrations } = this.#options;
+    const subjects = [
+      ...this.#progress.copied,
+      ...registrations.state.services().map(({ id }) => `service ${id}`),
+    ];
+    if (subjects.some((subject) => registrations.fileOf(subject as `service ${string}`)))
+      await consul().request("PUT", "/v1/agent/reload");
+  }
+
   async #plan(
     direction: "import" | "return",
-  ): Promise<{ plan: RegistrationsPlan; failing: readonly string[] }> {
+  ): Promise<{ plan: RegistrationsPlan; found: ConsulRegistrations }> {
     const { consul, settings, registrations } = this.#options;
     const found = await readRegistrations(consul(), settings.dataDir);
     const { copied } = this.#progress;
-    return direction === "import"
-      ? { plan: planImport(found, registrations, copied), failing: failingOnlyHere(found, registrations) }
-      : { plan: planReturn(consul(), found, registrations, copied), failing: [] };
+    const plan =
+      direction === "import"
+        ? planImport(found, registrations, copied)
+        : planReturn(consul(), found, registrations, copied);
+    return { plan, found };
   }
 
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
-    const { consul, settings } = this.#options;
+    const { consul, settings, registrations } = this.#options;
     const isImport = this.#progress.stage === "beside";
     const state = { isConsulUp: await consul().isListening(), isConsulEnabled: await isConsulEnabled() };
     try {
-      const { plan, failing } = await this.#plan(isImport ? "import" : "return");
+      const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());
       const isChanged = !isDeepStrictEqual({ ...now, losses: [] }, { ...settings, losses: [] });
       const obstacles = [...(isChanged ? [changedSettings] : []), ...plan.obstacles];
       if (isImport) obstacles.push(...this.#obstacles.lasting.filter((each) => !obstacles.includes(each)));
-      const losses = [...(isImport ? now.losses : []), ...plan.losses, ...failing];
+      const losses = isImport
+        ? [
+            ...now.losses,
+            ...plan.losses,
+            ...failingOnlyHere(found, registrations),
+            ...(await unpublished(consul(), now.node, found)),
+          ]
+        : plan.losses;
       const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
       return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: some(losses) };
     } catch (error) {

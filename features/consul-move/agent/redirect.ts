@@ -18,6 +18,17 @@ const pauseMinMs = 20;
 /** A request that has had no answer for this long is a blocking query. */
 const blockedMinMs = 1000;
 
+/** Says whether a reset now costs the client no request. `part` grows from 0 to 1 during the wait. */
+type Moment = (connection: TcpConnection, part: number) => boolean;
+
+/** A busy client never pauses, so any moment between two of its requests must do in the end. */
+const isBetweenRequests: Moment = ({ receivedAgoMs, sentAgoMs }, part) =>
+  sentAgoMs < receivedAgoMs ? sentAgoMs >= (part < 0.5 ? pauseMinMs : 0) : receivedAgoMs >= blockedMinMs;
+
+/** Heddle's own connections close by themselves after their next response. */
+const isUnused: Moment = ({ receivedAgoMs, sentAgoMs }, part) =>
+  part >= 0.8 && Math.min(receivedAgoMs, sentAgoMs) >= blockedMinMs;
+
 export interface RedirectOptions {
   readonly kernel: Pick<Kernel, "nftApply" | "resetConnections">;
   readonly clock: Clock;
@@ -59,7 +70,7 @@ export class Redirect {
     files.write("redirect", redirectScript(ports, "all"));
     try {
       await this.#load("new");
-      await this.#resetWhenQuiet(ports.tcp);
+      await this.#resetWhen(isBetweenRequests, ports.tcp);
     } finally {
       this.invalidate();
     }
@@ -73,7 +84,10 @@ export class Redirect {
     try {
       await this.#load("old");
       drain();
-      await this.#resetWhenQuiet(ports.tcp.map(({ ip, port }) => ({ ip, port: port + spareOffset })));
+      await this.#resetWhen(
+        isUnused,
+        ports.tcp.map(({ ip, port }) => ({ ip, port: port + spareOffset })),
+      );
     } finally {
       this.invalidate();
     }
@@ -97,18 +111,13 @@ export class Redirect {
     });
   }
 
-  async #resetWhenQuiet(listeners: readonly HostPort[]): Promise<void> {
+  async #resetWhen(isSafe: Moment, listeners: readonly HostPort[]): Promise<void> {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     for (;;) {
       const part = (clock.monotonicMs() - startMs) / consulMoveLimits.quietWaitMs;
-      // A busy client never pauses, so any moment between two of its requests must do in the end.
-      const isQuiet = ({ receivedAgoMs, sentAgoMs, queuedBytes }: TcpConnection) =>
-        queuedBytes === 0 &&
-        (sentAgoMs < receivedAgoMs
-          ? sentAgoMs >= (part < 0.5 ? pauseMinMs : 0)
-          : receivedAgoMs >= blockedMinMs);
-      if ((await this.#reset(listeners, (connection) => part >= 1 || isQuiet(connection))) === 0) return;
+      const isChosen = (each: TcpConnection) => part >= 1 || (each.queuedBytes === 0 && isSafe(each, part));
+      if ((await this.#reset(listeners, isChosen)) === 0) return;
       await clock.sleep(lookEveryMs);
     }
   }

@@ -8,7 +8,13 @@ import { type ConsulApi, read } from "../consul-api.ts";
 const texts = z.array(z.string()).default([]);
 const text = z.string().default("");
 const flag = z.boolean().default(false);
-const tlsShape = z.object({ CAFile: text, CertFile: text, VerifyIncoming: flag });
+const tlsShape = z.object({
+  CAFile: text,
+  CertFile: text,
+  VerifyIncoming: flag,
+  TLSMinVersion: text,
+  CipherSuites: z.array(z.unknown()).default([]),
+});
 
 const selfShape = z.object({
   Meta: z.record(z.string(), z.string()).nullable(),
@@ -35,6 +41,7 @@ const selfShape = z.object({
     DisableRemoteExec: z.boolean().default(true),
     TLS: z.object({ HTTPS: tlsShape }).optional(),
     VerifyIncomingHTTPS: flag,
+    TLSCipherSuites: z.array(z.unknown()).default([]),
     AutoEncryptTLS: flag,
     AutoConfig: z.object({ Enabled: z.boolean() }).optional(),
     DNSDomain: z.string(),
@@ -152,7 +159,14 @@ function refusalsOf(config: Config): Sentences {
 
 function lossesOf(config: Config): Sentences {
   const { Telemetry: telemetry, DNSServiceTTL, DNSNodeTTL, SessionTTLMin } = config;
+  const { TLSMinVersion, CipherSuites } = config.TLS?.HTTPS ?? config;
+  const isTlsChosen =
+    !/^$|1_?2$/.test(TLSMinVersion) || [...CipherSuites, ...config.TLSCipherSuites].length > 0;
   return [
+    [
+      config.HTTPSAddrs.length > 0 && isTlsChosen,
+      "tls_min_version and tls_cipher_suites are not followed: HTTPS accepts TLS 1.2 and 1.3 with the usual ciphers",
+    ],
     [config.Watches.length > 0, "the handlers of `watches` end with Consul; run each with `consul watch`"],
     [
       config.DNSOnlyPassing,

@@ -101,7 +101,7 @@ test.each<[name: string, Partial<ConsulSettings>, given?: Record<string, string>
   ["8502", { listeners: { ...listeners, grpc: ["127.0.0.1:8502"] } }, { grpc: "0.0.0.0:8502" }],
   ["auto_encrypt", https],
   ["key_file", { ...https, tls: files }],
-  ["verify_incoming", { acl: "off", tls: files, listeners: { ...https.listeners, http: [] } }],
+  ["verify_incoming", { tls: files, listeners: { ...https.listeners, http: [] } }],
 ])("a conflict about %s is refused by that name", (name, consul, given) => {
   expect(() => follow(consul, given)).toThrow(
     expect.objectContaining({ code: "MOVE_SETTING_REFUSED", message: expect.stringContaining(name) }),

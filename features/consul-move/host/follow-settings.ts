@@ -120,15 +120,11 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
   };
 }
 
-function certificates(
-  { listeners, tls, acl }: ConsulSettings,
-  host: HostFacts,
-  given: Given,
-): FollowedSettings {
+function certificates({ listeners, tls }: ConsulSettings, host: HostFacts, given: Given): FollowedSettings {
   if (listeners.https.length === 0) return {};
-  if (tls.verifiesClients && listeners.http.length === 0 && acl !== "deny")
+  if (tls.verifiesClients && listeners.http.length === 0 && given("http") === undefined)
     throw refused(
-      "verify_incoming is Consul's only protection, but Heddle also serves plain HTTP on loopback; turn on ACLs that deny in Consul",
+      "verify_incoming protects all of Consul's HTTP, but Heddle also serves loopback without a certificate; to accept that, set Heddle's http to localhost:8500",
     );
   const file = (key: string, found: string | undefined, why: string) => {
     if (given(key) === undefined && !found?.startsWith("/")) throw refused(`${why}; set Heddle's ${key}`);

@@ -184,6 +184,17 @@ export class Importer {
     return { copy, keys, sessions };
   }
 
+  /** Leaves the keys as they are, without holders. */
+  async endSessions(): Promise<void> {
+    const { registry } = this.#sides;
+    const released = registry
+      .kvList("")
+      .filter(({ session }) => session)
+      .map(({ session: _, ...entry }) => entry);
+    await this.#writer.writeKeys(released, []);
+    await this.#writer.deleteSessions(registry.sessions().map(({ id }) => id));
+  }
+
   /** Copies only what DNS answers from, and deletes nothing after an empty answer. */
   async copyCatalog({ own }: MoveRecord): Promise<void> {
     await assertManages(this.#sides);

@@ -16,13 +16,14 @@ import { Importer, type Sides } from "./importer.ts";
 import { abortOf, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
 import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
-import { type SiteHosts, type Survey, uncoveredMembers, withoutOption } from "./site-hosts.ts";
-import { siteLosses } from "./site-losses.ts";
+import { obstaclesToFinish, siteFindings, tooLong } from "./site-findings.ts";
+import type { SiteHosts, Survey } from "./site-hosts.ts";
 
 const { holdMaxMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
 /** Time that a hold needs besides the copy: for the agents, and for two writes. */
 const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
+const repeatImport = "it was made for a switch; repeat `heddle consul import`";
 
 export interface Choices {
   readonly isDryRun: boolean;
@@ -75,7 +76,7 @@ export class MoveCommand {
     const ofSite = await this.#findings();
     if (isDryRun) return this.#outcome(copy, ofSite);
     if (copy.obstacles.length > 0) throw refused("import from Consul", copy.obstacles);
-    const imported = await this.#import(importer);
+    const imported = await this.#import(importer, [...ofSite.obstacles, ...copy.losses, ...ofSite.losses][0]);
     await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs).catch(() => undefined);
     return this.#outcome(imported, ofSite);
   }
@@ -113,7 +114,7 @@ export class MoveCommand {
     const { copy, sessions } = await importer.check(this.#record, isForced);
     const estimateMs = holdOverheadMs + (await this.#timeOf(() => importer.rehearse()));
     const holdMs = holdMsFor(sessions.values());
-    const ofSite = await this.#findings(estimateMs, holdMs);
+    const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
     if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
     assertAccepted("switch to Heddle", [copy, ofSite], isForced);
     if (this.#record.importedIndex === undefined)
@@ -121,7 +122,7 @@ export class MoveCommand {
     const { consul } = this.#sides;
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
-        await this.#import(importer);
+        await this.#import(importer, repeatImport);
         await this.#order({ redirected: this.#nodes }, this.#nodes);
       },
       finish: async () => {
@@ -155,11 +156,11 @@ export class MoveCommand {
     const copy = await returner.copy(this.#record, "dry run");
     const estimateMs = holdOverheadMs + this.#clock.monotonicMs() - startMs;
     const holdMs = holdMsFor(registry.sessions().map(({ ttl }) => ({ ttlMs: parseGoDuration(ttl) ?? 0 })));
-    const ofSite = await this.#findings(estimateMs, holdMs);
+    const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
     if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
     assertAccepted("switch back to Consul", [copy, ofSite], isForced);
     const keysIndex = () => registry.indexOf({ kind: "kvPrefix", prefix: "" });
-    return this.#switch("returning", holdMs, ofSite, {
+    const outcome = await this.#switch("returning", holdMs, ofSite, {
       prepare: async () => {
         await this.#write({ left: undefined });
         assertAccepted("switch back to Consul", [await returner.copy(this.#record, "bulk")], isForced);
@@ -172,27 +173,30 @@ export class MoveCommand {
         if (keysIndex() !== index) throw changedMeanwhile("Heddle's keys");
         // The next import must not delete what Consul has refused.
         const own = [...new Set([...this.#record.own, ...copy.skipped])];
-        return { copy, change: { stage: "beside", own, redirected: this.#nodes } };
+        return { copy, change: { stage: "beside", own, redirected: this.#nodes, incomplete: repeatImport } };
       },
     });
+    // A client of a node without Consul must not go on seeing itself as a holder. The next import repeats this.
+    await new Importer(this.#sides).endSessions().catch(() => undefined);
+    return outcome;
   }
 
-  /** @param isWithoutSwitch accepts the last import as Consul's final state */
-  async finish(isWithoutSwitch: boolean): Promise<Outcome> {
-    const { stage, importedIndex } = this.#record;
-    const obstacles = [...this.#survey.reports].flatMap(([node, { survey, stage: ofHost }]) => {
-      if (ofHost === "finished") return [];
-      if (survey?.isConsulUp) return `Consul still runs on ${node}; stop and disable it there`;
-      return survey?.isConsulEnabled
-        ? `Consul starts at boot on ${node}; run \`systemctl disable consul\` there`
-        : [];
-    });
-    if (stage === "beside" && !(isWithoutSwitch && importedIndex !== undefined))
+  /** @param seenIndex the index of Consul's keys when this server last reached it */
+  async finish(isWithoutSwitch: boolean, isForced: boolean, seenIndex: number): Promise<Outcome> {
+    const { stage, importedIndex, incomplete } = this.#record;
+    const obstacles = obstaclesToFinish(this.#survey);
+    const doubt =
+      seenIndex > (importedIndex ?? 0)
+        ? "Consul's keys have changed since; repeat `heddle consul import`"
+        : incomplete;
+    if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
       obstacles.unshift(
         "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
       );
-    for (const [node, why] of this.#survey.silent)
-      if (why !== withoutOption) obstacles.push(`node ${node}: ${why}`);
+    else if (stage === "beside" && doubt && !isForced)
+      obstacles.push(
+        `the last import does not have all of Consul (${doubt}); start Consul for that, or add --force`,
+      );
     if (obstacles.length > 0) throw refused("finish the move", obstacles);
     const finished = {
       stage: "finished",
@@ -213,11 +217,11 @@ export class MoveCommand {
     return [...this.#survey.reports.keys()];
   }
 
-  async #import(importer: Importer): Promise<Copy> {
+  async #import(importer: Importer, incomplete: string | undefined): Promise<Copy> {
     // The record fences Heddle's copy, and names the entries that are its own.
     if (this.#record.round === 0) await this.#write({ own: importer.own });
     const { copy, keys } = await importer.copy(false);
-    await this.#write({ importedIndex: keys.index, skipped: copy.skipped });
+    await this.#write({ importedIndex: keys.index, skipped: copy.skipped, incomplete });
     return copy;
   }
 
@@ -305,28 +309,9 @@ export class MoveCommand {
     return this.#clock.monotonicMs() - startMs;
   }
 
-  /** Returns what concerns the hosts and the site as a whole. */
-  async #findings(estimateMs = 0, holdMs: number = holdMaxMs): Promise<Findings> {
-    const { consul, registry } = this.#sides;
-    const ofHosts = (list: keyof Findings) => {
-      const pairs = [...this.#survey.reports].flatMap(([node, { survey }]) =>
-        (survey?.[list] ?? []).map((text) => ({ node, text })),
-      );
-      return [...Map.groupBy(pairs, ({ text }) => text)].map(
-        ([text, found]) => `on ${someOf(found.map(({ node }) => node))}: ${text}`,
-      );
-    };
-    const obstacles = [...(await uncoveredMembers(consul, this.#survey)), ...ofHosts("obstacles")];
-    if (registry.acl.tenants.size > 0)
-      obstacles.push(
-        "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
-      );
-    if (estimateMs > holdMs)
-      obstacles.push(
-        `requests would wait about ${formatDuration(estimateMs)}, but the sessions allow ${formatDuration(holdMs)}; delete unused keys, or give the sessions a longer TTL`,
-      );
-    const ofSite = this.#record.stage === "beside" ? await siteLosses(consul, registry.datacenter) : [];
-    return { obstacles, losses: [...ofSite, ...ofHosts("losses")] };
+  async #findings(further: readonly string[] = []): Promise<Findings> {
+    const { obstacles, losses } = await siteFindings(this.#sides, this.#survey, this.#record.stage);
+    return { obstacles: [...obstacles, ...further], losses };
   }
 
   #assertStage(action: string, stage: Stage): void {
@@ -360,7 +345,7 @@ function assertAccepted(action: string, all: readonly Findings[], isForced: bool
 }
 
 function refused(action: string, [first, ...more]: readonly string[], advice = ""): FabricError {
-  const rest = more.length > 0 ? ` (and ${more.length} more, which --dry-run lists)` : "";
+  const rest = more.length > 0 ? ` (and ${more.length} more)` : "";
   return new FabricError("MOVE_REFUSED", `${action}: ${first}${rest}${advice}`);
 }
 

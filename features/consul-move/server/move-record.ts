@@ -23,6 +23,8 @@ const recordShape = z.object({
   skipped: z.array(z.string()),
   /** The index of Consul's keys at the last import; absent before the first one is complete. */
   importedIndex: z.number().optional(),
+  /** The reason why the last import cannot be taken as Consul's final state. */
+  incomplete: z.string().optional(),
   /** The highest index of a session that Consul had at the switch. */
   sessionIndex: z.number().optional(),
   /** Consul's keys as Heddle left them. Absent while Heddle writes them. */

@@ -18,13 +18,13 @@ const choices = {
 };
 
 export function consulMoveOperations(
-  load: () => Promise<Pick<SiteMove, "order" | "run">>,
+  load: () => Promise<Pick<SiteMove, "order" | "run" | "seenIndex">>,
 ): readonly Operation[] {
   const command = <Body extends z.ZodType>(
     name: string,
     summary: string,
     body: Body,
-    work: (command: MoveCommand, body: z.output<Body>) => Promise<Outcome>,
+    work: (command: MoveCommand, body: z.output<Body>, seenIndex: number) => Promise<Outcome>,
   ) =>
     operation({
       id: `${name}Consul`,
@@ -37,8 +37,9 @@ export function consulMoveOperations(
       async handle(call, input) {
         // A command replaces tokens, and names keys.
         call.rights().assert("acl", "", "write");
-        const run = (each: MoveCommand) => work(each, input.body as z.output<Body>);
-        return json(call, await (await load()).run(run, name !== "finish"));
+        const move = await load();
+        const run = (each: MoveCommand) => work(each, input.body as z.output<Body>, move.seenIndex);
+        return json(call, await move.run(run, name !== "finish"));
       },
     });
   return [
@@ -78,8 +79,11 @@ export function consulMoveOperations(
     command(
       "finish",
       "Ends the move, after Consul has stopped.",
-      z.strictObject({ withoutSwitch: flag("Take the last import as Consul's final state.") }),
-      (move, { withoutSwitch }) => move.finish(withoutSwitch),
+      z.strictObject({
+        withoutSwitch: flag("Take the last import as Consul's final state."),
+        force: flag("Accept an import that lacks something."),
+      }),
+      (move, { withoutSwitch, force }, seenIndex) => move.finish(withoutSwitch, force, seenIndex),
     ),
   ];
 }

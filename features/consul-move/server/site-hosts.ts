@@ -1,10 +1,8 @@
 /** Asks the agents of the site how far they have followed the move. */
-import * as z from "zod";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
-import { type ConsulApi, read } from "../consul-api.ts";
 import { type HostReport, hostReportShape, questionKind } from "../messages.ts";
 
 type Reply = { readonly json: string } | { readonly reason: string };
@@ -18,13 +16,10 @@ export interface SiteHostsOptions {
 export interface Survey {
   /** The nodes that take part in the move. */
   readonly reports: ReadonlyMap<string, HostReport>;
-  /** The other live nodes, with the reason why they did not report. */
+  /** The other nodes, with the reason why they did not report. */
   readonly silent: ReadonlyMap<string, string>;
 }
 
-const membersShape = z.array(z.object({ Name: z.string(), Status: z.number() }));
-/** Serf's states of a member. */
-const memberStatus = { alive: 1, left: 3 };
 const askAgainMs = 20;
 
 export class SiteHosts {
@@ -35,13 +30,20 @@ export class SiteHosts {
   }
 
   /** Each agent first catches up with its order. */
-  survey(): Promise<Survey> {
+  async survey(): Promise<Survey> {
     const { registry } = this.#options;
-    const live = registry.nodes().filter(({ name, fabric }) => fabric && registry.isLive(name));
-    return this.#ask(
-      live.map(({ name }) => name),
-      true,
+    // An ephemeral node that is down does not return.
+    const nodes = registry
+      .nodes()
+      .filter(({ name, fabric }) => fabric && (registry.isLive(name) || !fabric.isEphemeral));
+    const { live = [], down = [] } = Object.groupBy(
+      nodes.map(({ name }) => name),
+      (name) => (registry.isLive(name) ? "live" : "down"),
     );
+    const { reports, silent } = await this.#ask(live, true);
+    const why = (node: string) =>
+      `its agent is down; start it, or run \`heddle node forget ${shellWord(node)}\` if the host is gone for good`;
+    return { reports, silent: new Map([...silent, ...down.map((node) => [node, why(node)] as const)]) };
   }
 
   /** Resolves when these nodes have carried out the order of the round. @throws MOVE_ABORTED */
@@ -86,17 +88,3 @@ export class SiteHosts {
 }
 
 export const withoutOption = "its agent runs without --beside-consul; set it up again with that option";
-
-/** Returns an obstacle for each member of Consul whose clients would not take part in a switch. */
-export async function uncoveredMembers(consul: ConsulApi, { reports, silent }: Survey): Promise<string[]> {
-  const members = await read(consul, "/v1/agent/members", membersShape);
-  return members.flatMap(({ Name, Status }) => {
-    const node = Name.toLowerCase();
-    if (Status === memberStatus.left || (Status === memberStatus.alive && reports.has(node))) return [];
-    if (Status !== memberStatus.alive)
-      return `Consul's member ${Name} has failed, and could return on the wrong side; start it, or run \`consul force-leave ${shellWord(Name)}\` if it is gone for good`;
-    const why =
-      silent.get(node) ?? "no agent of Heddle runs there; start it, or join the host with --beside-consul";
-    return `Consul's member ${Name} takes no part: ${why}`;
-  });
-}

@@ -12,7 +12,7 @@ import { MoveFiles } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { isHeld, type Order, type Outcome } from "../messages.ts";
 import { withCommandLock } from "./command-lock.ts";
-import { markOf, readAllKeys } from "./consul-keys.ts";
+import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
 import { LeftConsul } from "./left-consul.ts";
 import { MoveCommand } from "./move-command.ts";
@@ -43,6 +43,7 @@ export class SiteMove {
   readonly #holdWatch: Runner;
   readonly #consulWatch: Runner;
   #catalogCopiedAtMs = 0;
+  #seenIndex = 0;
 
   constructor(options: SiteMoveOptions) {
     const { clock, log } = options;
@@ -57,6 +58,11 @@ export class SiteMove {
     // The operator stops Consul at some time, so a failure is no problem.
     const pass = () => this.#watchConsul().catch((error: unknown) => log.debug({ error }, "watch Consul"));
     this.#consulWatch = new Runner({ action: "watch Consul", clock, intervalMs: watchEveryMs, pass });
+  }
+
+  /** The index of Consul's keys when this server last reached it before a switch. */
+  get seenIndex(): number {
+    return this.#seenIndex;
   }
 
   /** Call it after each change of the record. */
@@ -122,6 +128,7 @@ export class SiteMove {
     if (stage === "finished") return this.#consulWatch.stop();
     await this.#withConsul(async (consul) => {
       if (stage === "switched" || stage === "returning") await this.#left.renewSessions(consul, sessionIndex);
+      if (stage === "beside") this.#seenIndex = await readKeysIndex(consul);
       const stored = await readMove(store);
       if (stored.isBusy) return;
       const { record } = stored;

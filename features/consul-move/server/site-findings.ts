@@ -1,0 +1,95 @@
+/** The obstacles and losses that concern the hosts and the site as a whole. */
+import * as z from "zod";
+import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
+import { type ConsulApi, read } from "../consul-api.ts";
+import type { Findings, Stage } from "../messages.ts";
+import type { Sides } from "./importer.ts";
+import { type Survey, withoutOption } from "./site-hosts.ts";
+import { siteLosses } from "./site-losses.ts";
+
+const membersShape = z.array(z.object({ Name: z.string(), Status: z.number() }));
+/** Serf's states of a member. */
+const memberStatus = { alive: 1, left: 3 };
+
+/** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+export async function siteFindings(
+  { consul, registry }: Sides,
+  survey: Survey,
+  stage: Stage,
+): Promise<Findings> {
+  const members = await uncoveredMembers(consul, survey);
+  const others = [...survey.silent].filter(([node]) => !members.has(node));
+  const obstacles = [
+    ...members.values(),
+    ...others.flatMap(([node, why]) =>
+      why === withoutOption ? [] : `node ${node} could return on the wrong side: ${why}`,
+    ),
+    ...ofHosts(survey, "obstacles"),
+  ];
+  if (registry.acl.tenants.size > 0)
+    obstacles.push(
+      "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
+    );
+  const withoutConsul = others.flatMap(([node, why]) => (why === withoutOption ? node : []));
+  const ofWayBack =
+    withoutConsul.length > 0
+      ? [
+          `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
+        ]
+      : [];
+  const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
+  return { obstacles, losses: [...ofSite, ...ofHosts(survey, "losses")] };
+}
+
+/** Returns the obstacle if a hold would outlast the sessions. */
+export function tooLong(estimateMs: number, holdMs: number): string[] {
+  if (estimateMs <= holdMs) return [];
+  return [
+    `requests would wait about ${formatDuration(estimateMs)}, but the sessions allow ${formatDuration(holdMs)}; delete unused keys, or give the sessions a longer TTL`,
+  ];
+}
+
+/** Returns the reasons why some host cannot take Consul's ports. */
+export function obstaclesToFinish({ reports, silent }: Survey): string[] {
+  const running = [...reports].flatMap(([node, { survey, stage }]) => {
+    if (stage === "finished") return [];
+    if (survey?.isConsulUp) return `Consul still runs on ${node}; stop and disable it there`;
+    return survey?.isConsulEnabled
+      ? `Consul starts at boot on ${node}; run \`systemctl disable consul\` there`
+      : [];
+  });
+  return [
+    ...running,
+    ...[...silent].flatMap(([node, why]) => (why === withoutOption ? [] : `node ${node}: ${why}`)),
+  ];
+}
+
+/** Names a finding once, with all hosts that have it. */
+function ofHosts({ reports }: Survey, list: keyof Findings): string[] {
+  const pairs = [...reports].flatMap(([node, { survey }]) =>
+    (survey?.[list] ?? []).map((text) => ({ node, text })),
+  );
+  return [...Map.groupBy(pairs, ({ text }) => text)].map(
+    ([text, found]) => `on ${someOf(found.map(({ node }) => node))}: ${text}`,
+  );
+}
+
+/** Returns an obstacle for each member of Consul whose clients would not take part in a switch, by the name of its node. */
+async function uncoveredMembers(
+  consul: ConsulApi,
+  { reports, silent }: Survey,
+): Promise<Map<string, string>> {
+  const obstacles = new Map<string, string>();
+  for (const { Name, Status } of await read(consul, "/v1/agent/members", membersShape)) {
+    const node = Name.toLowerCase();
+    if (Status === memberStatus.left || (Status === memberStatus.alive && reports.has(node))) continue;
+    const why = silent.get(node) ?? "no agent of Heddle runs there; join the host with --beside-consul";
+    obstacles.set(
+      node,
+      Status === memberStatus.alive
+        ? `Consul's member ${Name} takes no part: ${why}`
+        : `Consul's member ${Name} has failed, and could return on the wrong side; start it, or run \`consul force-leave ${shellWord(Name)}\` if it is gone for good`,
+    );
+  }
+  return obstacles;
+}

@@ -316,6 +316,11 @@ export class Registry implements RegistryReads {
     return this.#state.kv.lockedBy(session, max);
   }
 
+  /** Returns the time that is left of each lock delay, by key. */
+  lockDelays(): Map<string, number> {
+    return new Map([...this.#lockDelays.remaining()].filter(([key]) => this.isLockDelayed(key)));
+  }
+
   isLockDelayed(key: string): boolean {
     // The delay of a server that started later may outlast that of the others.
     return this.#lockDelays.has(key) && this.kv(key)?.session === undefined;

@@ -1,4 +1,5 @@
 /** `heddle consul import | redirect | switch | finish`. The server of this host does the work, also if the command is interrupted. */
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { formatDuration, formatNumber, someOf } from "../../base/text/index.ts";
 import type { ConsulMoveOutcome as Outcome } from "../../features/index.ts";
 import { connectServer } from "../connection.ts";
@@ -63,11 +64,24 @@ export async function finish(options: MoveOptions & { readonly withoutSwitch?: b
   print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
 }
 
-function run(options: RemoteOptions, name: string, body: object): Promise<Outcome> {
+async function run(options: RemoteOptions, name: string, body: object): Promise<Outcome> {
   // The socket needs no token, and that of Consul's variables may not be imported yet.
   if (options.http === undefined)
     for (const variable of ["CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"]) delete process.env[variable];
-  return connectServer({ ...options, timeoutMs }).json("POST", `/v1/heddle/consul/${name}`, body);
+  const path = `/v1/heddle/consul/${name}`;
+  try {
+    return await connectServer({ ...options, timeoutMs }).json<Outcome>("POST", path, body);
+  } catch (cause) {
+    if (!isFabricError(cause, "API_UNREACHABLE") || cause.details["errno"] !== "ECONNRESET") throw cause;
+    throw new FabricError(
+      "API_UNREACHABLE",
+      `heddle consul ${name}: the server has ended before its answer`,
+      {
+        fix: "`heddle status` shows whether Consul or Heddle is the authority; repeat the command when the server runs",
+        cause,
+      },
+    );
+  }
 }
 
 function report(options: MoveOptions, outcome: Outcome, conclusion: string): void {

@@ -1,10 +1,10 @@
 /** Identifies a direct path. Apart from the prober, because every command loads the backends. */
-import type { DirectCandidate } from "./path-prober.ts";
+import type { Family } from "../../base/addr/index.ts";
 
-export function pathKey({
-  node,
-  network,
-  family,
-}: Pick<DirectCandidate, "node" | "network" | "family">): string {
-  return `${family} ${node} ${network}`;
+export function pathKey(path: {
+  readonly node: string;
+  readonly network: string;
+  readonly family: Family;
+}): string {
+  return `${path.family} ${path.node} ${path.network}`;
 }

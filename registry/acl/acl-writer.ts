@@ -52,6 +52,16 @@ export class AclWriter {
     await this.#createFirst("Initial Management Token", secret);
   }
 
+  /** For a store whose tokens come from elsewhere. @throws the errors of the store */
+  async forbidBootstrap(): Promise<void> {
+    const { store, registry } = this.#options;
+    await store.txn({
+      compare: [{ key: bootstrapKey, exists: false }],
+      success: [{ op: "put", key: bootstrapKey, value: new Uint8Array(0) }],
+    });
+    await registry.barrier();
+  }
+
   /** @throws REGISTRY_INVALID, REGISTRY_LIMIT */
   async createToken(spec: TokenSpec): Promise<TokenEntry> {
     if (spec.id !== undefined) assertUuid("AccessorID", spec.id);

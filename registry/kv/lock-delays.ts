@@ -86,6 +86,14 @@ export class LockDelays {
     return false;
   }
 
+  /** Returns the time that is left of each delay, by key. */
+  remaining(): Map<string, number> {
+    const nowMs = this.#clock.monotonicMs();
+    return new Map(
+      [...this.#delays].flatMap(([key, { untilMs }]) => (untilMs > nowMs ? [[key, untilMs - nowMs]] : [])),
+    );
+  }
+
   #begin({ key: record, value }: StoreItem): void {
     const found = this.#records.has(record) ? undefined : decodeRecord(value);
     if (!found) return;

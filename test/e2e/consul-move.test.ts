@@ -87,6 +87,14 @@ test("Heddle takes Consul's datacenter, names and metadata, and leaves it its cl
   expect(spare.status).toBe(0);
 });
 
+test("nobody gets a first token from Heddle", async () => {
+  const asked = { origin: "http://127.0.0.1:18500", token: "" };
+  expect(await site.http(c1, "PUT /v1/acl/bootstrap", asked)).toMatchObject({
+    status: 403,
+    text: expect.stringContaining("no longer allowed"),
+  });
+});
+
 test("a dry run lists the differences, and changes nothing", async () => {
   const { stdout, status } = await site.tryMove("import --dry-run");
   expect({ stdout, status }).toMatchObject({ status: 0 });
@@ -170,6 +178,13 @@ test("the way back brings all that was written, and no lock gets a second holder
   await site.ask(c1, "PUT /v1/agent/service/maintenance/probed?enable=true&reason=test");
   const later = (await site.ask(c1, "PUT /v1/session/create", { TTL: "30s" })).ID;
   await site.ask(c1, `PUT /v1/kv/later?acquire=${later}`, "mine");
+  const slotHolder = lock(c1, "-n", "2", "pool", "sleep", "900");
+  const slots = async () => Object.keys(JSON.parse((await raw(s1, "pool/.lock")) || "{}").Holders ?? {});
+  const slot = await waitFor("the semaphore", async () => (await slots())[0]);
+  slotHolder.kill("SIGKILL");
+  const ended = (await site.ask(c1, "PUT /v1/session/create", { Behavior: "delete", LockDelay: "60s" })).ID;
+  await site.ask(c1, `PUT /v1/kv/deleted?acquire=${ended}`, "1");
+  await site.ask(c1, `PUT /v1/session/destroy/${ended}`);
   expect(await site.move("switch --back")).toMatchObject({ stage: "beside", losses: [] });
   await site.move("redirect --off");
   expect(await site.answering(c1)).toBe("Consul");
@@ -188,12 +203,18 @@ test("the way back brings all that was written, and no lock gets a second holder
   expect(await holderOf("jobs/.lock")).toBe(session);
   expect([await raw(s1, "later"), await raw(s1, "stray")]).toEqual(["mine", ""]);
   expect(await site.ask(s1, `PUT /v1/kv/later?acquire=${session}`)).toBe(false);
+  expect([await site.ask(s1, `PUT /v1/kv/deleted?acquire=${session}`), await raw(s1, "deleted")]).toEqual([
+    false,
+    "",
+  ]);
+  expect(await slots()).toEqual([await holderOf(`pool/${slot}`)]);
   expect(holder.running).toBe(true);
 });
 
 test("after the finish Heddle has Consul's ports, also when it restarts", async () => {
   await site.move("switch");
   await site.stopConsul();
+  expect(await site.move("finish")).toMatchObject({ stage: "finished" });
   expect(await site.move("finish")).toMatchObject({ stage: "finished" });
   expect(holder.running).toBe(true);
   expect(c1.run(["nft", "list", "table", "inet", "heddle_consul"])).not.toContain("dport set");

@@ -49,6 +49,7 @@ export interface HostMoveOptions {
   readonly readOrder: () => Promise<Order | undefined>;
   /** Gives this agent the token that Consul's agent now has for requests without one. */
   readonly copyDefaultToken: () => Promise<void>;
+  readonly hasConsulsDefaultToken: () => Promise<boolean>;
   /** Listens on Consul's addresses. It can be repeated after a failure. */
   readonly takePorts: () => Promise<void>;
 }
@@ -113,7 +114,12 @@ export class HostMove {
     const { stage, round } = this.#progress;
     const why = this.#failure === undefined ? "it has not finished yet" : messageOf(this.#failure);
     const pending = this.#doneRound === round ? undefined : why;
-    return { stage, round, pending, survey: isSurvey ? await this.#survey() : undefined };
+    return {
+      stage,
+      round,
+      pending,
+      survey: isSurvey && stage !== "finished" ? await this.#survey() : undefined,
+    };
   }
 
   row(): ComponentStatus {
@@ -277,7 +283,7 @@ export class HostMove {
             ...failingOnlyHere(found, registrations),
             ...(await unpublished(consul(), now.node, found)),
           ]
-        : plan.losses;
+        : [...plan.losses, ...((await this.#options.hasConsulsDefaultToken()) ? [] : [changedToken])];
       const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
       return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: some(losses) };
     } catch (error) {
@@ -303,6 +309,9 @@ export class HostMove {
 
 const changedSettings =
   "Consul's settings have changed since Heddle read them; end the redirect of this host, and repeat its set-up";
+
+const changedToken =
+  "the default token has changed since the switch, and Consul has the earlier one; set it again after the way back";
 
 function stuck(why: string): FabricError {
   return new FabricError("MOVE_ABORTED", `prepare the switch: ${why}`);

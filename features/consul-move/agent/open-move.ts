@@ -67,6 +67,8 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       options.aclToken?.set(secret);
       await needs.flush();
     },
+    hasConsulsDefaultToken: async () =>
+      settings.acl === "off" || (await readDefaultToken(consul())) === options.aclToken?.current,
     async takePorts() {
       if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
       hasHttpPorts = true;

@@ -10,10 +10,8 @@ import { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from 
 import { containerDns } from "../../../host/index.ts";
 import { etcdPorts } from "../../../store/index.ts";
 import type { ConsulSettings } from "./consul-settings.ts";
+import type { FollowedSettings } from "./move-files.ts";
 import { spareOffset } from "./places.ts";
-
-/** By the keys of the configuration file. */
-export type FollowedSettings = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /** The facts of this host that Consul's API does not reveal. */
 export interface HostFacts {

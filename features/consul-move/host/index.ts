@@ -3,9 +3,8 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { MoveFiles } from "./move-files.ts";
 
 export { type ExaminedConsul, examineConsul } from "./examine-consul.ts";
-
-export { type FollowedSettings, followSettings, takenPorts } from "./follow-settings.ts";
-export { MoveFiles } from "./move-files.ts";
+export { followSettings, takenPorts } from "./follow-settings.ts";
+export { type FollowedSettings, MoveFiles } from "./move-files.ts";
 
 /**
  * Without its redirect, the clients of a switched host would reach the outdated Consul. An earlier release would leave the redirect

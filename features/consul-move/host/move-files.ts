@@ -6,9 +6,11 @@ import { makeDirectory, readText, writeWhole } from "../../../base/files/index.t
 import { parseJson } from "../../../base/text/index.ts";
 import { stageShape } from "../messages.ts";
 import { type ConsulSettings, settingsShape } from "./consul-settings.ts";
-import type { FollowedSettings } from "./follow-settings.ts";
 import type { ConsulAccess } from "./local-consul.ts";
 import { movePaths } from "./places.ts";
+
+/** By the keys of the configuration file. */
+export type FollowedSettings = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 const accessShape = z.object({
   url: z.url(),

@@ -75,7 +75,8 @@ async function copyKind(kind: EntryKind, options: CopyOptions, copy: Copy): Prom
     else if (entry.flaw) await refuse(entry, entry.flaw);
     else if (current && isSame(current.content, entry.content)) difference.same++;
     else {
-      const why = isDryRun ? undefined : await refusalOf(() => kind.put(to.api, entry, current));
+      const foreseen = current ? undefined : kind.whyNotCreated?.(to.api, entry);
+      const why = isDryRun ? foreseen : await refusalOf(() => kind.put(to.api, entry, current));
       if (why) await refuse(entry, why);
       else difference[current ? "change" : "create"].push(entry.name);
     }

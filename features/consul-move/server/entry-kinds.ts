@@ -26,6 +26,8 @@ export interface EntryKind {
   readonly isAcl?: true;
   /** True if the lack of this entry could leave a token with more rights than it had. */
   isVital?(entry: Entry): boolean;
+  /** Returns the reason why the target would not create the entry, where a dry run can know it. */
+  whyNotCreated?(api: ConsulApi, entry: Entry): string | undefined;
   list(side: Side): Promise<readonly Entry[]>;
   put(api: ConsulApi, entry: Entry, current: Entry | undefined): Promise<unknown>;
   remove(api: ConsulApi, current: Entry): Promise<unknown>;
@@ -166,6 +168,11 @@ const tokens: EntryKind = {
   noun: "token",
   ...aclRoutes("token", "AccessorID"),
   isVital: ({ name }) => name === anonymousTokenId,
+  whyNotCreated({ name }, { content }) {
+    const leftMs = Date.parse(String(content["ExpirationTime"])) - Date.now();
+    const isRefused = name !== "Heddle" && (leftMs < 60_000 || leftMs > 24 * 3600_000);
+    return isRefused ? "Consul takes only a token that expires after one minute to 24 hours" : undefined;
+  },
   async list(side) {
     const expiryOf = ({ ExpirationTime }: Json) => Date.parse(String(ExpirationTime)) || undefined;
     const listed = (await side.list("/v1/acl/tokens")).filter(

@@ -38,6 +38,7 @@ import {
 } from "./entry-kinds.ts";
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
 import type { MoveRecord } from "./move-record.ts";
+import type { WatchedConsul } from "./watched-consul.ts";
 
 export interface Sides {
   readonly consul: ConsulApi;
@@ -46,6 +47,7 @@ export interface Sides {
   readonly registry: Registry;
   readonly acl: AclMode;
   readonly valueBytesMax: number | undefined;
+  readonly watched: WatchedConsul;
 }
 
 export interface Imported {

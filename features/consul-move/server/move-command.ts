@@ -119,7 +119,9 @@ export class MoveCommand {
     assertAccepted("switch to Heddle", [copy, ofSite], isForced);
     if (this.#record.importedIndex === undefined)
       throw refused("switch to Heddle", ["nothing is imported; first run `heddle consul import`"]);
-    const { consul } = this.#sides;
+    const { consul, watched } = this.#sides;
+    // The importer knows the keys of the sessions that end from now on.
+    await watched.waitForLockDelays(consul);
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
         await this.#import(importer, repeatImport);
@@ -163,7 +165,7 @@ export class MoveCommand {
     const outcome = await this.#switch("returning", holdMs, ofSite, {
       prepare: async () => {
         await this.#write({ left: undefined });
-        assertAccepted("switch back to Consul", [await returner.copy(this.#record, "bulk")], isForced);
+        assertAccepted("copy the data", [await returner.copy(this.#record, "bulk")], isForced);
       },
       finish: async () => {
         await registry.barrier();
@@ -181,12 +183,11 @@ export class MoveCommand {
     return outcome;
   }
 
-  /** @param seenIndex the index of Consul's keys when this server last reached it */
-  async finish(isWithoutSwitch: boolean, isForced: boolean, seenIndex: number): Promise<Outcome> {
+  async finish(isWithoutSwitch: boolean, isForced: boolean): Promise<Outcome> {
     const { stage, importedIndex, incomplete } = this.#record;
     const obstacles = obstaclesToFinish(this.#survey);
     const doubt =
-      seenIndex > (importedIndex ?? 0)
+      this.#sides.watched.keysIndex > (importedIndex ?? 0)
         ? "Consul's keys have changed since; repeat `heddle consul import`"
         : incomplete;
     if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
@@ -205,7 +206,9 @@ export class MoveCommand {
       own: [],
       skipped: [],
     } satisfies Partial<MoveRecord>;
-    await this.#order(finished, this.#nodes);
+    // A host that has finished reads no further order.
+    if (stage !== "finished") await this.#write(finished);
+    await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs);
     return this.#outcome(emptyCopy());
   }
 
@@ -254,7 +257,11 @@ export class MoveCommand {
         const [obstacle] = result.copy.obstacles;
         if (obstacle) throw new FabricError("MOVE_ABORTED", obstacle);
         await this.#write({ ...result.change, wasAborted: false });
-        await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs * 4).catch(() => undefined);
+        await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs * 4).catch((error) => {
+          result.copy.notes.push(
+            `The site has switched, but ${faultOf(error).summary}. Its requests wait or fail until its agent reaches a server.`,
+          );
+        });
         return this.#outcome(result.copy, ofSite, clock.monotonicMs() - startMs);
       } catch (error) {
         const isKnown = await this.#abort().then(

@@ -1,4 +1,5 @@
 /** The server's part in a move from Consul. It only follows one key until a move begins, and loads the rest then. */
+import { existsSync } from "node:fs";
 import type { ApiHandler } from "../../../api/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import {
@@ -9,6 +10,7 @@ import {
   storePart,
 } from "../../../daemon/server/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
+import { movePaths } from "../host/places.ts";
 import { moveKey } from "./keys.ts";
 import type { SiteMove } from "./site-move.ts";
 
@@ -19,6 +21,9 @@ export const consulMovePart = serverPart({
     { options, clock, log, teardown },
     { storage: { store }, catalog: { registry }, questions, api },
   ) {
+    // Consul is bootstrapped, so nobody may get a first token here either.
+    if (api.acl && !registry.acl.isBootstrapped && existsSync(movePaths(options.dataDir).access))
+      await api.acl.writer.forbidBootstrap();
     const mirror: PrefixMirror = await PrefixMirror.open(store, moveKey, clock, () => follow());
     teardown.add("record of the move from Consul", () => mirror.close());
     const known = () => mirror.records.get("");

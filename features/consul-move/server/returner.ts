@@ -15,15 +15,12 @@ import { kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts"
 import { heddleApi } from "./heddle-api.ts";
 import { assertManages, kindsFor, type Sides } from "./importer.ts";
 import type { MoveRecord } from "./move-record.ts";
+import { withSuccessors } from "./semaphore.ts";
 
 /** Below Consul's default for the body of a transaction, with the growth of base64. */
 const txnBytesMax = 300 * 1024;
 /** Consul's default limit of a value. */
 const valueBytesMax = 512 * 1024;
-
-type GuardSpec = Pick<SessionEntry, "name" | "behavior" | "lockDelayMs" | "ttl">;
-/** Stands for the lock delay of a free key. */
-const delayGuard: GuardSpec = { name: "a lock delay", behavior: "release", lockDelayMs: 1, ttl: "" };
 
 /** `bulk` copies all but the locked keys while clients still write. `final` needs the hold. */
 export type ReturnStep = "dry run" | "bulk" | "final";
@@ -63,6 +60,10 @@ export class Returner {
       readAllKeys(consul),
       copyEntries(kindsFor(this.#sides, kindsBeforeSessions), options, copy),
     ]);
+    if (ownToken && !registry.acl.tokens.get(ownToken))
+      copy.losses.push(
+        `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
+      );
     const desired = registry.kvList("");
     const { puts, deletes, difference } = compareKeys(desired, keys);
     for (const [{ key, value }] of puts)
@@ -94,32 +95,43 @@ export class Returner {
   ): Promise<void> {
     const { consul, registry } = this.#sides;
     const entries = registry.kvList("");
-    const delayed = new Set(
-      entries.flatMap(({ key, lockIndex }) => (lockIndex > 0 && registry.isLockDelayed(key) ? key : [])),
-    );
-    // Consul's own delay needs no guard, and would refuse one.
-    for (const key of await delayedKeys(consul, [...delayed])) delayed.delete(key);
-    const holderOf = ({ key, session }: KvRecord) => session ?? (delayed.has(key) ? "" : undefined);
-    const holders = new Map<string | undefined, string>();
-    await inParallel([...new Set(entries.flatMap((entry) => holderOf(entry) ?? []))], async (id) => {
-      holders.set(id, sessions.has(id) ? id : await this.#createGuard(registry.session(id) ?? delayGuard));
+    const holders = new Map<string, string>();
+    await inParallel([...new Set(entries.flatMap(({ session }) => session ?? []))], async (id) => {
+      holders.set(id, sessions.has(id) ? id : await this.#createGuard(registry.session(id)));
     });
     const desired = entries.map((entry) => {
-      const session = holders.get(holderOf(entry));
-      return session ? { ...entry, session } : entry;
+      const session = entry.session && holders.get(entry.session);
+      return session ? { ...entry, session } : withSuccessors(entry, holders);
     });
     const { puts, deletes } = compareKeys(desired, existing);
     await this.#write(puts, deletes);
+    await this.#continueDelays();
     // They hold no key any more, so their end starts no lock delay.
     const ended = [...sessions.keys()].filter((id) => !registry.session(id));
     await inParallel(ended, (id) => write(consul, "PUT", `/v1/session/destroy/${id}`));
   }
 
-  async #createGuard({ name, behavior, lockDelayMs, ttl }: GuardSpec): Promise<string> {
+  /** A session takes each delayed key and ends at once, which starts the rest of the delay in Consul. */
+  async #continueDelays(): Promise<void> {
+    const { consul, registry } = this.#sides;
+    const delays = registry.lockDelays();
+    for (const key of await delayedKeys(consul, [...delays.keys()])) delays.delete(key);
+    await inParallel([...delays], async ([key, lockDelayMs]) => {
+      const entry = registry.kv(key);
+      const session = await this.#createGuard({ behavior: entry ? "release" : "delete", lockDelayMs });
+      await this.#writeOne(
+        { key, value: new Uint8Array(0), flags: 0n, lockIndex: 0, ...entry, session },
+        undefined,
+      );
+      await write(consul, "PUT", `/v1/session/destroy/${session}`);
+    });
+  }
+
+  async #createGuard({ name, behavior, lockDelayMs = 0, ttl }: Partial<SessionEntry> = {}): Promise<string> {
     const { text } = await write(this.#sides.consul, "PUT", "/v1/session/create", {
-      Name: `Heddle's guard for ${name}`,
+      Name: `Heddle's guard${name ? ` for ${name}` : ""}`,
       Behavior: behavior,
-      LockDelay: `${Math.max(1, lockDelayMs)}ms`,
+      LockDelay: `${Math.max(1, Math.ceil(lockDelayMs))}ms`,
       TTL: ttl || `${registryLimits.sessionTtlMinMs}ms`,
       NodeChecks: [],
     });

@@ -18,13 +18,13 @@ const choices = {
 };
 
 export function consulMoveOperations(
-  load: () => Promise<Pick<SiteMove, "order" | "run" | "seenIndex">>,
+  load: () => Promise<Pick<SiteMove, "order" | "run">>,
 ): readonly Operation[] {
   const command = <Body extends z.ZodType>(
     name: string,
     summary: string,
     body: Body,
-    work: (command: MoveCommand, body: z.output<Body>, seenIndex: number) => Promise<Outcome>,
+    work: (command: MoveCommand, body: z.output<Body>) => Promise<Outcome>,
   ) =>
     operation({
       id: `${name}Consul`,
@@ -38,7 +38,7 @@ export function consulMoveOperations(
         // A command replaces tokens, and names keys.
         call.rights().assert("acl", "", "write");
         const move = await load();
-        const run = (each: MoveCommand) => work(each, input.body as z.output<Body>, move.seenIndex);
+        const run = (each: MoveCommand) => work(each, input.body as z.output<Body>);
         return json(call, await move.run(run, name !== "finish"));
       },
     });
@@ -83,7 +83,7 @@ export function consulMoveOperations(
         withoutSwitch: flag("Take the last import as Consul's final state."),
         force: flag("Accept an import that lacks something."),
       }),
-      (move, { withoutSwitch, force }, seenIndex) => move.finish(withoutSwitch, force, seenIndex),
+      (move, { withoutSwitch, force }) => move.finish(withoutSwitch, force),
     ),
   ];
 }

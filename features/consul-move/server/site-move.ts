@@ -12,12 +12,13 @@ import { MoveFiles } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { isHeld, type Order, type Outcome } from "../messages.ts";
 import { withCommandLock } from "./command-lock.ts";
-import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
+import { markOf, readAllKeys } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
 import { LeftConsul } from "./left-consul.ts";
 import { MoveCommand } from "./move-command.ts";
 import { abortOf, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
 import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
+import { WatchedConsul } from "./watched-consul.ts";
 import { fenced } from "./write-fence.ts";
 
 const { watchEveryMs, catalogCopyEveryMs, commandLeaseMs, consulTimeoutMs } = consulMoveLimits;
@@ -39,16 +40,17 @@ export interface SiteMoveOptions {
 export class SiteMove {
   readonly #options: SiteMoveOptions;
   readonly #left: LeftConsul;
+  readonly #watched: WatchedConsul;
   /** Apart from the other runner, because a silent Consul must not delay the end of a hold. */
   readonly #holdWatch: Runner;
   readonly #consulWatch: Runner;
   #catalogCopiedAtMs = 0;
-  #seenIndex = 0;
 
   constructor(options: SiteMoveOptions) {
     const { clock, log } = options;
     this.#options = options;
     this.#left = new LeftConsul(clock);
+    this.#watched = new WatchedConsul(clock);
     this.#holdWatch = new Runner({
       action: "end the hold of a lost server",
       clock,
@@ -58,11 +60,6 @@ export class SiteMove {
     // The operator stops Consul at some time, so a failure is no problem.
     const pass = () => this.#watchConsul().catch((error: unknown) => log.debug({ error }, "watch Consul"));
     this.#consulWatch = new Runner({ action: "watch Consul", clock, intervalMs: watchEveryMs, pass });
-  }
-
-  /** The index of Consul's keys when this server last reached it before a switch. */
-  get seenIndex(): number {
-    return this.#seenIndex;
   }
 
   /** Call it after each change of the record. */
@@ -100,7 +97,13 @@ export class SiteMove {
     const { registry, clock, acl, valueBytesMax, ask } = this.#options;
     return withCommandLock(this.#options.store, clock, waitMs, async (store) => {
       const hosts = new SiteHosts({ clock, registry, ask });
-      return work(await MoveCommand.begin({ consul, store, registry, acl, valueBytesMax }, hosts, clock));
+      return work(
+        await MoveCommand.begin(
+          { consul, store, registry, acl, valueBytesMax, watched: this.#watched },
+          hosts,
+          clock,
+        ),
+      );
     });
   }
 
@@ -128,7 +131,7 @@ export class SiteMove {
     if (stage === "finished") return this.#consulWatch.stop();
     await this.#withConsul(async (consul) => {
       if (stage === "switched" || stage === "returning") await this.#left.renewSessions(consul, sessionIndex);
-      if (stage === "beside") this.#seenIndex = await readKeysIndex(consul);
+      if (stage === "beside") await this.#watched.observe(consul);
       const stored = await readMove(store);
       if (stored.isBusy) return;
       const { record } = stored;

@@ -8,7 +8,7 @@ import { type MoveRecord, parseMove, readMove } from "./move-record.ts";
 
 /** Not anchored, because the router accepts several spellings of a path. Tenants own keys and tokens too. */
 const copiedPaths =
-  /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl(?!\/bootstrap)|heddle\/(?:kv|history|restore|tenants))\b/;
+  /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl|heddle\/(?:kv|history|restore|tenants))\b/;
 
 /** @param known the record as this server last saw it, which may be outdated */
 export async function fenced(

@@ -2,10 +2,12 @@
  * `npm run bench -- NAME [--json]`: measures Heddle beside its peers, in alternation, in a sandbox. Ends with
  * status 0 when it measured, whether a budget was met or not; with --json the last line is one object.
  */
+import { delimiter } from "node:path";
 import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
 import { fillCache } from "../lab/cache.ts";
+import { compiledEtcd } from "../lab/compiled-etcd.ts";
 import { containerDebian } from "../lab/debian-root.ts";
 import { hdfsJars, jobSystem } from "../lab/job-packages.ts";
 import { condaPrograms } from "../lab/programs.ts";
@@ -128,6 +130,11 @@ const benches: Readonly<Record<string, Bench>> = {
     options: { "round-trip-ms": "200", rounds: "7" },
     measure: async (options) => (await import("./distance.ts")).measureDistance(options),
   },
+  "consul-move": {
+    title: "a Consul site moves to Heddle and back: the import, and how long requests wait",
+    options: { keys: "1000,100000", servers: "3", rounds: "3" },
+    measure: async (options) => (await import("./consul-move.ts")).measureConsulMove(options),
+  },
   watch: {
     title: "watching keys: wakes, and what waiting weighs",
     measure: async () => (await import("./watch.ts")).measureWatch(),
@@ -210,6 +217,10 @@ async function main(): Promise<number> {
     if ("store" in values) await fillCache([builtRelease(earlierRelease("0.2.0"))]);
     if (name === "flow-log") await fillCache([builtRelease(earlierRelease("0.3.0"))]);
     if (name === "pod-labels") await fillCache(condaPrograms());
+    if (name === "consul-move") {
+      await fillCache([...condaPrograms(), compiledEtcd]);
+      process.env["PATH"] = compiledEtcd.path + delimiter + process.env["PATH"];
+    }
     if (name === "restart") await fillCache([containerDebian]);
     if (name === "jobs") await fillCache([jobSystem, hdfsJars]);
     await bundle(projectRoot);

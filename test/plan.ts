@@ -85,6 +85,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
     "overlay/service-addresses/balancer-under-load.test.ts",
     "test/e2e/tenants.test.ts",
     "test/long/ageing.test.ts",
+    "test/long/consul-site.test.ts",
     "test/long/data-plane.test.ts",
     "test/long/kubernetes-policy-changes.test.ts",
     "test/long/policy-changes.test.ts",

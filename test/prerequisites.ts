@@ -4,6 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import type { CacheEntry } from "./lab/cache.ts";
+import { compiledConsulTemplate } from "./lab/compiled-consul-template.ts";
 import { compiledEtcd } from "./lab/compiled-etcd.ts";
 import { buildable } from "./lab/compiled-go.ts";
 import { compiledContainerd, compiledDocker } from "./lab/compiled-runtimes.ts";
@@ -18,12 +19,13 @@ import type { TestFile } from "./test-files.ts";
 
 /** These modules name entries without using them. */
 const defining =
-  /^test\/(?:lab\/(?:compiled-etcd|compiled-runtimes|debian-root|job-packages|oldest-npm|programs|releases)|prerequisites)\.ts$/;
+  /^test\/(?:lab\/(?:compiled-consul-template|compiled-etcd|compiled-runtimes|debian-root|job-packages|oldest-npm|programs|releases)|prerequisites)\.ts$/;
 
 const compiled = [
   [/\bcompiledEtcd\b|\bclass (?:GrownFabric|EtcdMembers)\b/, compiledEtcd],
   [/\bcompiledContainerd\b/, compiledContainerd],
   [/\bcompiledDocker\b/, compiledDocker],
+  [/\bcompiledConsulTemplate\b/, compiledConsulTemplate],
 ] as const;
 
 const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEntry[]])[] = [

@@ -4,7 +4,7 @@
  * is started (policy-rc.d, as on Debian's own build machines).
  */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 export type Purpose = "run" | "demo" | "shop" | "quick" | "test" | "vm" | "bench";
@@ -43,6 +43,9 @@ const docker = [
   need("docker.io", "dockerd", "starts containers on Heddle's networks"),
   ...(hasDockerCli ? [need("docker-cli", "docker", "is Docker's command line")] : []),
 ];
+
+/** The paths of its programs have the number of the release. */
+const postgresql = need("postgresql", "/usr/share/doc/postgresql", "is the database that Patroni runs");
 
 const conntrack = need("conntrack", "conntrack", "lists tracked connections");
 const ipset = need("ipset", "ipset", "creates the sets that rules of iptables look up");
@@ -100,6 +103,9 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("knot-dnsutils", "kdig", "sends DNS queries over TLS"),
     need("docker-compose", "docker-compose", "starts docker-compose.yml"),
     need("haproxy", "haproxy", "balances load over the services in DNS"),
+    need("patroni", "patroni", "elects a primary through Consul while a site moves to Heddle"),
+    need("python3-consul", "/usr/lib/python3/dist-packages/consul", "is Patroni's client for Consul"),
+    postgresql,
     need("strace", "strace", "delays the flushes of etcd, as a stalled disk does"),
     need("faketime", "faketime", "gives each host of a test its own wall clock"),
     need("openssl", "openssl", "creates certificates"),
@@ -179,10 +185,11 @@ export function installFor(purpose: Purpose): void {
   process.stderr.write(
     `installing Debian packages; none is removed and no service is started:\n${reasons.join("")}`,
   );
-  withoutServices(() => {
+  const install = () => {
     apt(["update", "-qq"]);
     apt(["install", "-y", "-qq", "--no-remove", "--no-install-recommends", ...names]);
-  });
+  };
+  withoutServices(missing.includes(postgresql) ? () => withoutCluster(install) : install);
 }
 
 /** @throws with one sentence that names what is missing and the command that installs it */
@@ -234,12 +241,23 @@ function apt(args: readonly string[]): void {
 }
 
 function withoutServices(act: () => void): void {
-  const policy = "/usr/sbin/policy-rc.d";
-  const ours = !existsSync(policy);
-  if (ours) writeFileSync(policy, "#!/bin/sh\nexit 101\n", { mode: 0o755 });
+  withFile("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755, act);
+}
+
+/** PostgreSQL's package would create a database cluster, which would start at the next boot. */
+function withoutCluster(act: () => void): void {
+  const folder = "/etc/postgresql-common/createcluster.d";
+  mkdirSync(folder, { recursive: true });
+  withFile(join(folder, "heddle.conf"), "create_main_cluster = off\n", 0o644, act);
+}
+
+/** A file that the machine already has stays as it is. */
+function withFile(path: string, text: string, mode: number, act: () => void): void {
+  const ours = !existsSync(path);
+  if (ours) writeFileSync(path, text, { mode });
   try {
     act();
   } finally {
-    if (ours) rmSync(policy, { force: true });
+    if (ours) rmSync(path, { force: true });
   }
 }

@@ -25,6 +25,7 @@ test("a command with an ellipsis is copied from the latest output that has it", 
   const outputs = ["run:\n  join a@b\n", "  join c@b\njoin d@e\n"];
   expect(pasted("join …@b", outputs)).toBe("  join c@b");
   expect(pasted("join … --docker-dns --relay", ["join a --docker-dns"])).toBe("join a --docker-dns --relay");
+  expect(pasted("join … --beside-consul", ["join a --beside-consul"])).toBe("join a --beside-consul");
   expect(pasted("status", outputs)).toBe("status");
   expect(() => pasted("leave …", outputs)).toThrow("no earlier command");
 });

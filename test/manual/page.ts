@@ -73,8 +73,9 @@ export function showsOutput(shown: readonly string[], actual: string): boolean {
 /** Returns the last line of the outputs that a command with "…" stands for, with the options that the reader adds to it. */
 export function pasted(command: string, outputs: readonly string[]): string {
   if (!command.includes("…")) return command;
-  // The option `--docker-dns` is part of the printed line.
-  const [, copied = command, added = ""] = /^(.*…\S*(?: --docker-dns)?)( --[^…]*)?$/.exec(command) ?? [];
+  // The options `--docker-dns` and `--beside-consul` are part of the printed line.
+  const [, copied = command, added = ""] =
+    /^(.*…\S*(?: --docker-dns| --beside-consul)?)( --[^…]*)?$/.exec(command) ?? [];
   const line = outputs
     .flatMap((output) => output.split("\n"))
     .findLast((each) => showsOutput([copied], each));

@@ -39,8 +39,14 @@ trap '{ export -p; umask -p; echo "cd $PWD"; } >/run/shell-state' EXIT
 set -eo pipefail
 eval "$0"`;
 
-/** Runs between two pages or sections, for what a page cannot show. `machine` returns a machine by its name. */
-export type Interlude = (machine: (name: string) => PackagedHost) => Promise<void>;
+/**
+ * Runs between two pages or sections, for what a page cannot show. `machine` returns a machine by its name, and `reboot`
+ * shuts a machine down and boots it again.
+ */
+export type Interlude = (
+  machine: (name: string) => PackagedHost,
+  reboot: (machine: PackagedHost) => Promise<void>,
+) => Promise<void>;
 
 /** A page with interludes, each of which runs before the section of its title. */
 export interface InterruptedPage {
@@ -83,6 +89,13 @@ export class Reader {
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
     const outputs: string[] = [];
+    const reboot = async (machine: PackagedHost) => {
+      off.add(machine);
+      await machine.shutDown();
+      lab.resetNetwork(machine.host);
+      await machine.boot();
+      off.delete(machine);
+    };
     try {
       for (const name of new Set(steps.map(({ host }) => host).toSorted()))
         machines.set(name, new PackagedHost(lab.addHost(name, this.#sites?.[name] ?? 1), manualDebian));
@@ -96,7 +109,7 @@ export class Reader {
       }
       for (const step of course) {
         if (typeof step === "function") {
-          await step((name) => machines.get(name) as PackagedHost);
+          await step((name) => machines.get(name) as PackagedHost, reboot);
           continue;
         }
         const machine = machines.get(step.host) as PackagedHost;

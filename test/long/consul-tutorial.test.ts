@@ -1,0 +1,163 @@
+/** The tutorial for the move from Consul works as it is written, with a real Consul under systemd and the real packages. */
+import { expect, test } from "vitest";
+import type { ProcessStatus } from "../../api/index.ts";
+import { waitFor } from "../lab/command.ts";
+import type { PackagedHost } from "../lab/packaged-hosts.ts";
+import {
+  addressesOfWeb,
+  askConsulPort,
+  consul,
+  rulesAtConsulStart,
+  startConsulService,
+} from "../manual/consul-service.ts";
+import { type Interlude, Reader } from "../manual/reader.ts";
+
+const path = "tutorials/from-consul.md";
+const table = "table inet heddle_consul";
+const noRow = "the status has no row for the move";
+const testMs = 1_200_000;
+/** A host that has booted needs some time for its etcd and its peers. */
+const settleMs = 120_000;
+
+function serversOf(machine: Parameters<Interlude>[0]) {
+  return [machine("host1"), machine("host2"), machine("host3")] as const;
+}
+
+function answering(machine: PackagedHost): string {
+  return JSON.parse(askConsulPort(machine, "GET /v1/agent/self")).Config.HeddleVersion ? "Heddle" : "Consul";
+}
+
+/** Waits until the status and the doctor find nothing, and clients get the key and the services of the whole site. */
+async function expectClean(
+  machines: readonly PackagedHost[],
+  row: RegExp | string,
+  color: string,
+  site = machines,
+): Promise<void> {
+  const addresses = site.map(({ host }) => host.address).toSorted();
+  for (const machine of machines) {
+    const isClean = () => {
+      const { components }: ProcessStatus = JSON.parse(machine.sh("heddle status --json"));
+      const problems = components.filter(({ state }) => state !== "ok");
+      if (problems.length > 0) throw new Error(JSON.stringify(problems));
+      expect(components.find(({ name }) => name === "consul")?.summary ?? noRow).toMatch(row);
+      expect(JSON.parse(machine.sh("heddle doctor --json"))).toMatchObject({ obstacles: [], degraded: [] });
+      expect(addressesOfWeb(machine)).toEqual(addresses);
+      expect(consul(machine, "kv get color")).toBe(color);
+      return true;
+    };
+    await waitFor(`${machine.host.name} to be clean`, isClean, settleMs);
+  }
+}
+
+/** Returns the output of a command line that must fail. */
+function refusalOf(machine: PackagedHost, line: string): string {
+  const { status, stdout } = machine.tryRun(["sh", "-c", `${line} 2>&1`], { timeoutMs: 200_000 });
+  expect(status, `${line}\n${stdout}`).not.toBe(0);
+  return stdout;
+}
+
+const startsThreeServers: Interlude = async (machine) => {
+  await startConsulService(serversOf(machine));
+  consul(machine("host1"), "kv put color blue");
+};
+
+const leavesConsulItsClients: Interlude = async (machine) => {
+  await expectClean(serversOf(machine), /Consul is the authority.*import --dry-run/, "blue");
+  expect(serversOf(machine).map(answering)).toEqual(["Consul", "Consul", "Consul"]);
+};
+
+const hasImported: Interlude = async (machine) => {
+  consul(machine("host2"), "kv put color green");
+  await expectClean(serversOf(machine), /Consul is the authority.*consul switch/, "green");
+};
+
+const staysOnHeddle: Interlude = async (machine, reboot) => {
+  const servers = serversOf(machine);
+  const [host1, host2, host3] = servers;
+  const row = /Heddle is the authority.*consul finish/;
+  await expectClean(servers, row, "green");
+  consul(host3, "kv put color red");
+
+  for (const line of ["heddle down --purge", "apt purge -y heddle"]) {
+    expect(refusalOf(host2, line)).toContain("switch --back");
+    expect(host2.property("heddle", "ActiveState"), line).toBe("active");
+    expect(answering(host2), line).toBe("Heddle");
+  }
+  await reboot(host2);
+  expect(host2.sh(`cat ${rulesAtConsulStart}`)).toContain(table);
+  await expectClean(servers, row, "red");
+
+  host3.write(
+    "etc/systemd/system/heddle.service.d/broken.conf",
+    "[Service]\nExecStartPre=/bin/false\nRestart=no\n",
+  );
+  await reboot(host3);
+  expect(host3.property("heddle", "ActiveState")).toBe("failed");
+  expect(host3.sh(`cat ${rulesAtConsulStart}`)).toContain(table);
+  await waitFor("Consul to listen", () => host3.sh("ss -Hltnp sport = 8500").includes('"consul"'));
+  expect(() => answering(host3)).toThrow("Failed to connect");
+  expect(() => addressesOfWeb(host3)).toThrow();
+  host3.sh("rm -r /etc/systemd/system/heddle.service.d; systemctl daemon-reload; systemctl start heddle");
+  await expectClean(servers, row, "red");
+  expect(refusalOf(host1, "heddle consul finish")).toContain("Consul still runs");
+};
+
+const hasConsulsPorts: Interlude = async (machine, reboot) => {
+  const servers = serversOf(machine);
+  const [host1] = servers;
+  await expectClean(servers, /the move is finished/, "red");
+  await reboot(host1);
+  await expectClean([host1], noRow, "red", servers);
+  for (const listener of ["-t sport = 8500", "-t sport = 8600", "-u sport = 8600"])
+    expect(host1.sh(`ss -Hlnp ${listener}`)).toContain('"heddle"');
+  expect(host1.sh("ss -Hltun")).not.toMatch(/:18[56]00\b/);
+  expect(host1.sh("nft list tables")).not.toContain(table);
+};
+
+test(
+  "the commands of from-consul.md move three servers, and neither a purge nor a reboot leads back to Consul",
+  () => {
+    const before = { "Copy the data": leavesConsulItsClients, Switch: hasImported, Finish: staysOnHeddle };
+    return new Reader().follow([startsThreeServers, { path, before }, hasConsulsPorts]);
+  },
+  testMs,
+);
+
+/** Ends the page before the switch, drops host3, and gives host2 the line for client agents. */
+function withOneClient(text: string): string {
+  return text
+    .slice(0, text.indexOf("## Switch\n"))
+    .replace(/```sh\n# on host3\n.*?```/s, "")
+    .replace("\nheddle join heddle1-server.", "\nheddle join heddle1.");
+}
+
+test(
+  "before the switch, a purge gives the clients of a redirected host back to Consul",
+  () => {
+    const starts: Interlude = async (machine) => {
+      await startConsulService([machine("host1")], [machine("host2")]);
+      consul(machine("host1"), "kv put color blue");
+    };
+    const purges: Interlude = async (machine) => {
+      const server = machine("host1");
+      const client = machine("host2");
+      server.sh("heddle consul redirect");
+      await expectClean([server, client], /passes HTTP on to Consul/, "blue");
+      for (const [host, line] of [
+        [client, "apt purge -y heddle"],
+        [server, "heddle down --purge"],
+      ] as const) {
+        expect(host.sh("nft list tables")).toContain(table);
+        host.sh(line);
+        expect(host.sh("nft list tables"), line).not.toContain(table);
+        // The unit of the redirect would load this file at the next boot.
+        host.sh("test ! -e /var/lib/heddle/consul/redirect.nft");
+        expect(answering(host)).toBe("Consul");
+        expect(addressesOfWeb(host)).toHaveLength(2);
+      }
+    };
+    return new Reader().follow([starts, { path, adapt: withOneClient }, purges]);
+  },
+  testMs,
+);

@@ -45,13 +45,16 @@ export async function switchSides(options: MoveOptions & { readonly back?: boole
   const { stage, heldMs } = outcome;
   const waited = heldMs === undefined ? "" : ` Requests waited for at most ${formatDuration(heldMs)}.`;
   const next = {
-    beside: "The hosts still pass requests on to it; `heddle consul redirect --off` ends that.",
+    beside:
+      outcome.redirected.length > 0
+        ? "\nThe hosts still pass requests on to it; `heddle consul redirect --off` ends that."
+        : "",
     switched:
       "Next, stop and disable Consul on all hosts, and run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.",
   };
   const result =
     stage === "beside"
-      ? `Consul is the authority.${waited}\n${next.beside}`
+      ? `Consul is the authority.${waited}${next.beside}`
       : `Heddle is the authority.${waited}\n${next.switched}`;
   report(options, outcome, stage === "finished" ? "The move is finished." : result);
 }

@@ -13,6 +13,8 @@ const lockFlags = "18446744073709551615";
 let site: ConsulSite;
 let s1: Host;
 let c1: Host;
+/** The token with which `web` is registered. It is revoked after the switch. */
+let firstOfWeb: { AccessorID: string; SecretID: string };
 let holder: Background;
 let queryId: string;
 
@@ -21,12 +23,17 @@ const heartbeat = (id: string) => site.ask(c1, `PUT /v1/agent/check/pass/${id}`)
 const lock = (host: Host, ...words: string[]) =>
   host.start([consulProgram(), "lock", "-shell=false", ...words]);
 const holderOf = async (key: string) => (await site.ask(s1, `GET /v1/kv/${key}`))[0].Session;
-const register = (Name: string, Port: number) =>
-  site.ask(c1, "PUT /v1/agent/service/register", {
-    Name,
-    Port,
-    Check: { CheckID: Name, Name, TTL: "10m", Status: "passing" },
-  });
+const register = (Name: string, Port: number, token: string = site.tokens.management) =>
+  site.ask(
+    c1,
+    "PUT /v1/agent/service/register",
+    {
+      Name,
+      Port,
+      Check: { CheckID: Name, Name, TTL: "10m", Status: "passing" },
+    },
+    { token },
+  );
 
 beforeAll(async () => {
   site = await ConsulSite.open({ hosts: ["s1", "c1"], consul: () => ({ client_addr: "0.0.0.0" }) });
@@ -37,7 +44,8 @@ beforeAll(async () => {
   writeFileSync(join(site.configDir(c1), "filed.json"), JSON.stringify(ofFile));
   await site.ask(c1, "PUT /v1/agent/reload");
   await heartbeat("service:filed");
-  await register("web", 80);
+  firstOfWeb = await site.ask(s1, "PUT /v1/acl/token", { ServiceIdentities: [{ ServiceName: "web" }] });
+  await register("web", 80, firstOfWeb.SecretID);
   const probe = { TCP: `${s1.address}:8300`, Interval: "1h", Status: "passing" };
   await site.ask(c1, "PUT /v1/agent/service/register", { Name: "probed", Port: 2, Check: probe });
   await site.ask(s1, "PUT /v1/acl/policy", { Name: "app", Rules: 'key_prefix "app/" { policy = "write" }' });
@@ -116,6 +124,19 @@ test("a repeated import follows Consul's changes, and Heddle's copy takes no wri
   await expect(site.fabric.api(s1).kvPut("app/color", "red")).rejects.toThrow("Consul is the authority");
 });
 
+test("a change in Heddle before the switch cannot take effect with it", async () => {
+  const heddle = (host: Host, ...words: string[]) => host.runAsync(host.heddle(...words));
+  expect(await heddle(c1, "service", "maintenance", "web", "--enable")).toMatchObject({ status: 0 });
+  const checks = async () => Object.keys(await site.fabric.api(c1).json("GET", "/v1/agent/checks"));
+  await expect.poll(checks, patiently).not.toContain("_service_maintenance:web");
+
+  const declare = (members: object) =>
+    site.fabric.api(s1).json("POST", "/v1/heddle/apply", { declaration: { set: "shop", ...members } });
+  await declare({ keys: { "shop/color": "blue" } });
+  expect((await site.tryMove("switch --force")).stderr).toContain("set shop declares keys");
+  await declare({});
+});
+
 test("a redirected host answers DNS itself, and passes HTTP on to Consul", async () => {
   await site.move("redirect c1");
   expect(site.dig(c1, "web.service.heddle")).toEqual([c1.address]);
@@ -182,6 +203,7 @@ test("the way back brings all that was written, and no lock gets a second holder
   const slots = async () => Object.keys(JSON.parse((await raw(s1, "pool/.lock")) || "{}").Holders ?? {});
   const slot = await waitFor("the semaphore", async () => (await slots())[0]);
   slotHolder.kill("SIGKILL");
+  await site.ask(s1, `DELETE /v1/acl/token/${firstOfWeb.AccessorID}`);
   const ended = (await site.ask(c1, "PUT /v1/session/create", { Behavior: "delete", LockDelay: "60s" })).ID;
   await site.ask(c1, `PUT /v1/kv/deleted?acquire=${ended}`, "1");
   await site.ask(c1, `PUT /v1/session/destroy/${ended}`);
@@ -207,6 +229,8 @@ test("the way back brings all that was written, and no lock gets a second holder
     false,
     "",
   ]);
+  await site.ask(c1, "PUT /v1/agent/check/fail/web");
+  await expect.poll(() => site.dig(s1, "web.service.consul"), patiently).toEqual([]);
   expect(await slots()).toEqual([await holderOf(`pool/${slot}`)]);
   expect(holder.running).toBe(true);
 });

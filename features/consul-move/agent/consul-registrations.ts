@@ -103,6 +103,18 @@ export async function readRegistrations(consul: ConsulApi, dataDir: string): Pro
   };
 }
 
+/** Returns the entries whose token Consul no longer knows. Its agent cannot write their changes to the catalog. */
+export async function withRevokedToken(
+  consul: ConsulApi,
+  { stored }: ConsulRegistrations,
+): Promise<Set<string>> {
+  const revoked = new Set<string>();
+  for (const token of new Set(stored.values()))
+    if (token && (await consul.request("GET", "/v1/acl/token/self", undefined, token)).status === 403)
+      revoked.add(token);
+  return new Set(stored.keys().filter((subject) => revoked.has(stored.get(subject) ?? "")));
+}
+
 const catalogShape = z.object({ Services: z.record(z.string(), z.unknown()).nullable() }).nullable();
 
 /** Returns a sentence for each service that Consul's ACLs keep out of its catalog. Heddle would publish it. */

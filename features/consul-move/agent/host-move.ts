@@ -17,7 +17,12 @@ import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, isAhead, isHeld, type Order } from "../messages.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
-import { type ConsulRegistrations, readRegistrations, unpublished } from "./consul-registrations.ts";
+import {
+  type ConsulRegistrations,
+  readRegistrations,
+  unpublished,
+  withRevokedToken,
+} from "./consul-registrations.ts";
 import type { Gate } from "./gate.ts";
 import {
   carryOut,
@@ -28,7 +33,7 @@ import {
 } from "./import-registrations.ts";
 import { moveRow } from "./move-row.ts";
 import type { Redirect } from "./redirect.ts";
-import { planReturn } from "./return-registrations.ts";
+import { filesDigest, planReturn } from "./return-registrations.ts";
 
 /** The round in which the first import copies. */
 const firstRound = 1;
@@ -225,10 +230,12 @@ export class HostMove {
   async #copy(direction: "import" | "return"): Promise<readonly string[]> {
     const { files, clock } = this.#options;
     if (direction === "import") await this.#options.copyDefaultToken();
-    else await this.#reloadConsul();
+    // If this fails, the copy registers what Consul lacks.
+    else if (this.#haveFilesChanged) await this.#options.consul().request("PUT", "/v1/agent/reload");
     const { plan } = await this.#plan(direction);
     const save = (subjects: readonly string[]) => {
-      const progress = { ...this.#progress, copied: [...new Set(subjects)].sort() };
+      const digest = direction === "import" && { filesDigest: filesDigest(this.#options.registrations) };
+      const progress = { ...this.#progress, ...digest, copied: [...new Set(subjects)].sort() };
       if (!isDeepStrictEqual(progress, this.#progress)) files.write("progress", progress);
       this.#progress = progress;
     };
@@ -242,15 +249,9 @@ export class HostMove {
     return last;
   }
 
-  /** A `consul reload` since the switch has reached Heddle. If this fails, the copy registers what Consul lacks. */
-  async #reloadConsul(): Promise<void> {
-    const { consul, registrations } = this.#options;
-    const subjects = [
-      ...this.#progress.copied,
-      ...registrations.state.services().map(({ id }) => `service ${id}`),
-    ];
-    if (subjects.some((subject) => registrations.fileOf(subject as `service ${string}`)))
-      await consul().request("PUT", "/v1/agent/reload");
+  /** A `consul reload` since the switch has reached Heddle. Consul needs one only then, because it also resets tokens. */
+  get #haveFilesChanged(): boolean {
+    return filesDigest(this.#options.registrations) !== this.#progress.filesDigest;
   }
 
   async #plan(
@@ -262,7 +263,7 @@ export class HostMove {
     const plan =
       direction === "import"
         ? planImport(found, registrations, copied)
-        : planReturn(consul(), found, registrations, copied);
+        : planReturn(consul(), found, registrations, copied, await withRevokedToken(consul(), found));
     return { plan, found };
   }
 
@@ -283,12 +284,21 @@ export class HostMove {
             ...failingOnlyHere(found, registrations),
             ...(await unpublished(consul(), now.node, found)),
           ]
-        : [...plan.losses, ...((await this.#options.hasConsulsDefaultToken()) ? [] : [changedToken])];
+        : [...plan.losses, ...(await this.#lostTokens())];
       const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
       return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: some(losses) };
     } catch (error) {
       return { ...state, differences: [], obstacles: [messageOf(error)], losses: [] };
     }
+  }
+
+  async #lostTokens(): Promise<string[]> {
+    const { settings, hasConsulsDefaultToken } = this.#options;
+    if (settings.acl === "off") return [];
+    return [
+      ...((await hasConsulsDefaultToken()) ? [] : [changedToken]),
+      ...(this.#haveFilesChanged ? [changedFiles] : []),
+    ];
   }
 
   /** The mark comes last, because a start that finds it expects no redirect. */
@@ -312,6 +322,9 @@ const changedSettings =
 
 const changedToken =
   "the default token has changed since the switch, and Consul has the earlier one; set it again after the way back";
+
+const changedFiles =
+  "definition files have changed, and Consul's reload resets the agent's tokens that were set through its API and not persisted";
 
 function stuck(why: string): FabricError {
   return new FabricError("MOVE_ABORTED", `prepare the switch: ${why}`);

@@ -2,11 +2,16 @@
  * Makes the registrations of this agent equal to those of its Consul agent.
  *
  * Always holds: a service is copied only with all its checks, because it would look healthy without one. An entry is removed only
- * if an earlier copy has created it, and both Consul's API and its data directory lack it.
+ * if Consul lacks it, and an earlier copy has created it or it is a check of one of Consul's services.
  */
 import { messageOf } from "../../../base/errors/index.ts";
 import type { Registrations } from "../../../daemon/agent/index.ts";
-import { type CheckDefinition, registrarMeta, tagOverrideWarning } from "../../../registry/index.ts";
+import {
+  type CheckDefinition,
+  isMaintenanceCheck,
+  registrarMeta,
+  tagOverrideWarning,
+} from "../../../registry/index.ts";
 import { isSame } from "../consul-api.ts";
 import { type Difference, type Findings, noDifference } from "../messages.ts";
 import type { ConsulCheck, ConsulRegistrations } from "./consul-registrations.ts";
@@ -91,6 +96,16 @@ export function planImport(
       (kind === "check" ? checks : services).delete.push(id);
       step(subject, () => (kind === "check" ? backend.deregisterCheck(id) : backend.deregisterService(id)));
     }
+  }
+  // Such as a maintenance that was set in Heddle, which would take effect only at the switch.
+  for (const { record } of state.checks()) {
+    const subject = `check ${record.id}` as const;
+    const isShared =
+      earlier.includes(`service ${record.serviceId}`) ||
+      (record.serviceId === "" && isMaintenanceCheck(record));
+    if (!isShared || consul.checks.has(record.id) || earlier.includes(subject) || fileOf(subject)) continue;
+    checks.delete.push(record.id);
+    step(subject, () => backend.deregisterCheck(record.id));
   }
   const hidden = consul.stored.keys().find((subject) => {
     const [kind, id] = splitSubject(subject);

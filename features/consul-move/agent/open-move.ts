@@ -67,8 +67,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       options.aclToken?.set(secret);
       await needs.flush();
     },
-    hasConsulsDefaultToken: async () =>
-      settings.acl === "off" || (await readDefaultToken(consul())) === options.aclToken?.current,
+    hasConsulsDefaultToken: async () => (await readDefaultToken(consul())) === options.aclToken?.current,
     async takePorts() {
       if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
       hasHttpPorts = true;

@@ -1,4 +1,5 @@
 /** Makes the registrations of this host's Consul agent equal to Heddle's, for the way back. */
+import { hash } from "node:crypto";
 import { isFabricError } from "../../../base/errors/index.ts";
 import {
   type CheckRecord,
@@ -18,12 +19,16 @@ import {
   splitSubject,
 } from "./import-registrations.ts";
 
-/** @param earlier the entries that were on both sides, so that Heddle's lack of one means that it was deregistered */
+/**
+ * @param earlier the entries that were on both sides, so that Heddle's lack of one means that it was deregistered
+ * @param revoked the entries that need another token
+ */
 export function planReturn(
   api: ConsulApi,
   consul: ConsulRegistrations,
   { state }: OwnRegistrations,
   earlier: readonly string[],
+  revoked: ReadonlySet<string>,
 ): RegistrationsPlan {
   const { plan, services, checks } = emptyPlan();
   /** Consul keeps the token of a registration for its own later writes, so an entry keeps its token while that is valid. */
@@ -42,7 +47,7 @@ export function planReturn(
       const known = typeof current?.definition === "object" ? current.definition : undefined;
       const isEqual = !known || isSame(checkJson(known), checkJson({ ...definition, name: record.name }));
       plan.copied.push(`check ${record.id}`);
-      return note(checks, record.id, current !== undefined, isEqual);
+      return note(checks, record.id, current !== undefined, isEqual && !revoked.has(`check ${record.id}`));
     });
   const registerChecks = (changed: readonly RegisteredCheck[]) => {
     for (const check of changed) {
@@ -73,7 +78,7 @@ export function planReturn(
     const current = consul.services.get(id)?.definition;
     const changed = changedChecks(id);
     const isEqual = typeof current === "object" && isSame(serviceJson(current), serviceJson(service));
-    const isWritten = note(services, id, current !== undefined, isEqual);
+    const isWritten = note(services, id, current !== undefined, isEqual && !revoked.has(`service ${id}`));
     const inline = isWritten ? changed.filter(({ record }) => !isMaintenanceCheck(record)) : [];
     const Checks = inline.map((check) => ({ ...bodyOf(check), CheckID: check.record.id }));
     if (isWritten) step(`service ${id}`, "service/register", { ...serviceJson(service), Checks });
@@ -87,6 +92,22 @@ export function planReturn(
         Output: record.output,
       });
   return plan;
+}
+
+export function filesDigest({ state, fileOf }: OwnRegistrations): string {
+  const services = state.services().filter(({ id }) => fileOf(`service ${id}`));
+  const checks = state.checks().filter(({ record }) => fileOf(`check ${record.id}`));
+  const entries = [
+    ...services.map(serviceJson),
+    ...checks.map(({ record, definition }) => [record.id, checkJson(definition)]),
+  ];
+  return hash(
+    "sha256",
+    entries
+      .map((entry) => JSON.stringify(entry))
+      .sort()
+      .join(),
+  );
 }
 
 function bodyOf({ record, definition }: RegisteredCheck): Json {

@@ -15,7 +15,9 @@ export function assertMayEndRedirect(dataDir: string, isRollback: boolean): void
     throw new FabricError(
       "MOVE_REFUSED",
       "remove the redirect of Consul's ports: the site has switched to Heddle, so clients would reach an outdated Consul",
-      { fix: "first run `heddle consul switch --back`, or stop Consul and run `heddle consul finish`" },
+      {
+        fix: "first run `heddle consul switch --back`, or stop Consul and run `heddle consul finish`; on a host that has left the fabric, disable Consul and run `heddle down --purge --force`",
+      },
     );
   if (isRollback)
     throw new FabricError("MOVE_REFUSED", "roll back: this host redirects Consul's ports", {

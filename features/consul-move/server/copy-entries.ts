@@ -21,6 +21,10 @@ export function emptyCopy(): Copy {
   return { differences: [], obstacles: [], losses: [], skipped: [], notes: [] };
 }
 
+export function deletesAll({ create, change, delete: deleted, same }: Difference): boolean {
+  return deleted.length > 0 && create.length + change.length + same === 0;
+}
+
 export interface CopyOptions {
   readonly from: Side;
   readonly to: Side;

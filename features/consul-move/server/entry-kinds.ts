@@ -3,6 +3,7 @@
  * its policies, roles and binding rules IDs of its own, so these are identified and linked by name.
  */
 import * as z from "zod";
+import { messageOf } from "../../../base/errors/index.ts";
 import { Slots } from "../../../base/queue/index.ts";
 import { anonymousTokenId, livenessCheckId, parseGoDuration } from "../../../registry/index.ts";
 import { type ConsulApi, type Json, pick, read, serviceFields, withoutZeros, write } from "../consul-api.ts";
@@ -51,7 +52,10 @@ export class Side {
   }
 
   list(path: string): Promise<readonly Json[]> {
-    return read(this.api, `${path}?consistent`, objects);
+    return read(this.api, `${path}?consistent`, objects).catch((error: unknown) =>
+      // Such a secondary datacenter has no logins.
+      messageOf(error).includes("Token replication is required") ? [] : Promise.reject(error),
+    );
   }
 
   /** Returns the details at the path of each item. Without an index in the item, they are read each time. */

@@ -28,7 +28,14 @@ import {
   readAllKeys,
   readSessions,
 } from "./consul-keys.ts";
-import { type Copy, type CopyOptions, copyEntries, emptyCopy, subjectOf } from "./copy-entries.ts";
+import {
+  type Copy,
+  type CopyOptions,
+  copyEntries,
+  deletesAll,
+  emptyCopy,
+  subjectOf,
+} from "./copy-entries.ts";
 import {
   catalogKinds,
   type EntryKind,
@@ -266,10 +273,6 @@ export class Importer {
       .reduce((max, each) => Math.max(max, each.lockDelayMs), defaultLockDelayMs);
     await this.#writer.delayLocks(await delayedKeys(this.#sides.consul, free), delayMs);
   }
-}
-
-function deletesAll({ create, change, delete: deleted, same }: Copy["differences"][number]): boolean {
-  return deleted.length > 0 && create.length + change.length + same === 0;
 }
 
 /** Returns the signs that the copy would delete data that is still needed. */

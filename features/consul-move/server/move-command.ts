@@ -24,6 +24,8 @@ const { holdMaxMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
 const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
 const repeatImport = "it was made for a switch; repeat `heddle consul import`";
+const lostCopy =
+  "Heddle's store is older than the import, and would replace Consul's data; restore a later snapshot, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
 export interface Choices {
   readonly isDryRun: boolean;
@@ -152,6 +154,7 @@ export class MoveCommand {
   async switchBack({ isDryRun, isForced }: Choices): Promise<Outcome> {
     if (this.#record.stage === "beside") return this.#outcome(emptyCopy());
     this.#assertStage("switch back to Consul", "switched");
+    if (this.#record.importedIndex === undefined) throw refused("switch back to Consul", [lostCopy]);
     const { registry } = this.#sides;
     const returner = new Returner(this.#sides);
     const startMs = this.#clock.monotonicMs();

@@ -10,12 +10,20 @@ import { type KvRecord, registryLimits, type SessionEntry } from "../../../regis
 import { assertWhole, write } from "../consul-api.ts";
 import { compareKeys, type KeyChanges } from "./compare-keys.ts";
 import { type ConsulKey, delayedKeys, readAllKeys, readSessions, txnOperationsMax } from "./consul-keys.ts";
-import { type Copy, type CopyOptions, copyEntries, emptyCopy, inParallel } from "./copy-entries.ts";
+import {
+  type Copy,
+  type CopyOptions,
+  copyEntries,
+  deletesAll,
+  emptyCopy,
+  inParallel,
+} from "./copy-entries.ts";
 import { kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts";
 import { heddleApi } from "./heddle-api.ts";
 import { assertManages, kindsFor, type Sides } from "./importer.ts";
 import type { MoveRecord } from "./move-record.ts";
 import { withSuccessors } from "./semaphore.ts";
+import { isFederated } from "./site-losses.ts";
 
 /** Below Consul's default for the body of a transaction, with the growth of base64. */
 const txnBytesMax = 300 * 1024;
@@ -56,9 +64,15 @@ export class Returner {
       isDryRun: step === "dry run",
     };
     await registry.barrier();
+    const kinds = kindsFor(this.#sides, kindsBeforeSessions);
+    const keepsAcls = ownToken !== undefined && (await isFederated(consul, registry.datacenter));
+    if (keepsAcls)
+      copy.losses.push(
+        "Consul's ACLs stay as they are, because other datacenters share them; repeat your changes since the switch there",
+      );
     const [{ keys }] = await Promise.all([
       readAllKeys(consul),
-      copyEntries(kindsFor(this.#sides, kindsBeforeSessions), options, copy),
+      copyEntries(keepsAcls ? kinds.filter(({ isAcl }) => !isAcl) : kinds, options, copy),
     ]);
     if (ownToken && !registry.acl.tokens.get(ownToken))
       copy.losses.push(
@@ -86,6 +100,8 @@ export class Returner {
     if (step === "final") await this.#writeWithLocks(keys, sessions);
     await copyEntries(kindsAfterSessions, options, copy);
     copy.differences.push(difference);
+    for (const { kind } of copy.differences.filter(deletesAll))
+      copy.losses.push(`Heddle has no ${kind}, so Consul would lose every ${kind}`);
     return copy;
   }
 

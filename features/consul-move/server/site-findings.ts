@@ -1,19 +1,22 @@
 /** The obstacles and losses that concern the hosts and the site as a whole. */
 import * as z from "zod";
-import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
+import { formatDuration, parseJson, shellWord, someOf } from "../../../base/text/index.ts";
+import { declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
 import type { Findings, Stage } from "../messages.ts";
 import type { Sides } from "./importer.ts";
 import { type Survey, withoutOption } from "./site-hosts.ts";
 import { siteLosses } from "./site-losses.ts";
 
+const setShape = z.object({ members: z.array(z.object({ section: z.string() })) });
+const copiedSections = ["keys", "queries", "services"];
 const membersShape = z.array(z.object({ Name: z.string(), Status: z.number() }));
 /** Serf's states of a member. */
 const memberStatus = { alive: 1, left: 3 };
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
 export async function siteFindings(
-  { consul, registry }: Sides,
+  { consul, registry, store }: Sides,
   survey: Survey,
   stage: Stage,
 ): Promise<Findings> {
@@ -30,6 +33,7 @@ export async function siteFindings(
     obstacles.push(
       "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
     );
+  if (stage === "beside") obstacles.push(...(await setsWithConsulsData(store)));
   const withoutConsul = others.flatMap(([node, why]) => (why === withoutOption ? node : []));
   const ofWayBack =
     withoutConsul.length > 0
@@ -37,6 +41,8 @@ export async function siteFindings(
           `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
         ]
       : [];
+  if (stage !== "beside" && (await read(consul, "/v1/event/list", z.array(z.unknown()).nullable()))?.length)
+    ofWayBack.push("watches of events would get Consul's earlier events again; stop their handlers first");
   const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
   return { obstacles, losses: [...ofSite, ...ofHosts(survey, "losses")] };
 }
@@ -62,6 +68,17 @@ export function obstaclesToFinish({ reports, silent }: Survey): string[] {
     ...running,
     ...[...silent].flatMap(([node, why]) => (why === withoutOption ? [] : `node ${node}: ${why}`)),
   ];
+}
+
+/** The servers restore the members of a set, which would replace the values that came from Consul. */
+async function setsWithConsulsData(store: Sides["store"]): Promise<string[]> {
+  const { items } = await store.range(declaredSetsPrefix);
+  return items.flatMap(({ key, value }) => {
+    const sections = setShape.parse(parseJson(value)).members.map(({ section }) => section);
+    const shared = copiedSections.filter((section) => sections.includes(section));
+    if (shared.length === 0) return [];
+    return `set ${key.slice(declaredSetsPrefix.length)} declares ${shared.join(" and ")}, for which Consul is the authority; apply it without them until the switch`;
+  });
 }
 
 /** Names a finding once, with all hosts that have it. */

@@ -1,6 +1,7 @@
 /** Finds the parts of a Consul site for which Heddle has no counterpart. */
+import * as z from "zod";
 import { count, parseJson, someOf } from "../../../base/text/index.ts";
-import type { ConsulApi } from "../consul-api.ts";
+import { type ConsulApi, read } from "../consul-api.ts";
 
 const configKinds = [
   "service-defaults",
@@ -18,6 +19,15 @@ const configKinds = [
   "jwt-provider",
   "inline-certificate",
 ];
+
+const selfShape = z.object({ DebugConfig: z.object({ PrimaryDatacenter: z.string().default("") }) });
+
+/** True if other datacenters have the same ACLs, and may have changed them. */
+export async function isFederated(consul: ConsulApi, datacenter: string): Promise<boolean> {
+  const { DebugConfig } = await read(consul, "/v1/agent/self", selfShape);
+  const known = await read(consul, "/v1/catalog/datacenters", z.array(z.string()));
+  return [DebugConfig.PrimaryDatacenter || datacenter, ...known].some((name) => name !== datacenter);
+}
 
 /** A release that lacks a feature, or has it turned off, refuses its route. */
 export async function siteLosses(consul: ConsulApi, datacenter: string): Promise<string[]> {

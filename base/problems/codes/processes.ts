@@ -8,6 +8,8 @@ export const processProblems = {
   "consul-copy-incomplete": {},
   /** A client has changed Consul's keys after the switch to Heddle. */
   "consul-written-after-switch": {},
+  /** A host runs Consul without Heddle after the switch, so its clients get outdated data. */
+  "consul-used-after-switch": {},
   /** A feature is in use that the release of some process lacks. */
   "release-lacks-feature": {},
   /** The process recently ran out of file descriptors. */

@@ -126,7 +126,8 @@ export async function unpublished(
   const found = await read(consul, `/v1/catalog/node/${encodeURIComponent(node)}`, catalogShape);
   const missing = [...services.keys()].filter((id) => !Object.hasOwn(found?.Services ?? {}, id));
   return missing.map(
-    (id) => `service ${id} is not in Consul's catalog, and would appear; check its token, or deregister it`,
+    (id) =>
+      `service ${id} is not in Consul's catalog, and would appear; wait a minute if it is new, or else check its token`,
   );
 }
 

@@ -324,7 +324,7 @@ const changedToken =
   "the default token has changed since the switch, and Consul has the earlier one; set it again after the way back";
 
 const changedFiles =
-  "definition files have changed, and Consul's reload resets the agent's tokens that were set through its API and not persisted";
+  "definition files have changed: Consul publishes their services only with a token, and its reload resets the agent's tokens that are not persisted";
 
 function stuck(why: string): FabricError {
   return new FabricError("MOVE_ABORTED", `prepare the switch: ${why}`);

@@ -250,7 +250,9 @@ const externalNodes: EntryKind = {
   },
   async put(api, { content, shown }, current) {
     const { Services, Checks, ...fields } = content as Record<"Services" | "Checks", Record<string, Json>>;
-    const node = { ...pick(current?.shown ?? shown, "Node", "ID"), ...fields };
+    // Consul requires an address, which the node of a set's services lacks.
+    const Address = content["Address"] || Object.values(Services)[0]?.["Address"];
+    const node = { ...pick(current?.shown ?? shown, "Node", "ID"), ...fields, Address };
     const register = (entries: Json) => write(api, "PUT", "/v1/catalog/register", { ...node, ...entries });
     const checksOf = (id: string) => Object.values(Checks).filter(({ ServiceID = "" }) => ServiceID === id);
     const withNode = (checks: readonly Json[]) =>

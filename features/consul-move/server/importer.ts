@@ -44,8 +44,8 @@ import {
   Side,
 } from "./entry-kinds.ts";
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
+import type { HiddenDelays } from "./hidden-delays.ts";
 import type { MoveRecord } from "./move-record.ts";
-import type { WatchedConsul } from "./watched-consul.ts";
 
 export interface Sides {
   readonly consul: ConsulApi;
@@ -54,7 +54,7 @@ export interface Sides {
   readonly registry: Registry;
   readonly acl: AclMode;
   readonly valueBytesMax: number | undefined;
-  readonly watched: WatchedConsul;
+  readonly delays: HiddenDelays;
 }
 
 export interface Imported {

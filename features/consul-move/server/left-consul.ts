@@ -1,18 +1,21 @@
 /**
  * Looks after the Consul that the site has left, until the move is finished. It renews the sessions that Consul had at the switch,
- * so that their holders keep their locks on the way back, and a stray client gets none of them. It also finds writes to Consul.
+ * so that their holders keep their locks on the way back, and a stray client gets none of them. It also finds the hosts
+ * and the writes that still reach Consul.
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
 import { markOf, readAllKeys, readKeysIndex, readSessions } from "./consul-keys.ts";
+import { memberStatus, readMembers } from "./consul-members.ts";
 import { inParallel } from "./copy-entries.ts";
 import type { KeysMark } from "./move-record.ts";
 
 export class LeftConsul {
   readonly #clock: Clock;
   #renewedAtMs = new Map<string, number>();
+  #strangers: readonly string[] = [];
   #examined:
     | { readonly mark: KeysMark; readonly index: number; readonly problems: readonly Problem[] }
     | undefined;
@@ -21,9 +24,24 @@ export class LeftConsul {
     this.#clock = clock;
   }
 
-  /** The result of the last `examine`, if that was for this mark. */
+  /** The results of `findStrangers`, and of the last `examine` if that was for this mark. */
   problems(mark: KeysMark | undefined): readonly Problem[] {
-    return mark && this.#examined?.mark.index === mark.index ? this.#examined.problems : [];
+    const ofKeys = mark && this.#examined?.mark.index === mark.index ? this.#examined.problems : [];
+    if (this.#strangers.length === 0) return ofKeys;
+    const ofHosts: Problem = {
+      code: "consul-used-after-switch",
+      summary: `Consul runs without Heddle on ${someOf(this.#strangers)}, where clients get the data of before the switch`,
+      fix: "run `heddle join --beside-consul` there, or stop Consul there",
+    };
+    return [...ofKeys, ofHosts];
+  }
+
+  /** Finds the members of Consul that are no nodes of the fabric. Without an answer there are none, because Consul is stopped at some time. */
+  async findStrangers(consul: ConsulApi, isNode: (name: string) => boolean): Promise<void> {
+    const members = await readMembers(consul).catch(() => []);
+    this.#strangers = members.flatMap(({ Name, Status }) =>
+      Status === memberStatus.alive && !isNode(Name.toLowerCase()) ? Name : [],
+    );
   }
 
   async renewSessions(consul: ConsulApi, indexMax: number): Promise<void> {

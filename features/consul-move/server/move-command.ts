@@ -7,6 +7,7 @@
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { formatDuration, someOf } from "../../../base/text/index.ts";
+import { isGathering } from "../../../ipam/index.ts";
 import { parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Findings, isAhead, isHeld, type Outcome, type Stage } from "../messages.ts";
@@ -25,7 +26,7 @@ const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
 const repeatImport = "it was made for a switch; repeat `heddle consul import`";
 const lostCopy =
-  "Heddle's store is older than the import, and would replace Consul's data; restore a later snapshot, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
+  "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
 export interface Choices {
   readonly isDryRun: boolean;
@@ -41,6 +42,9 @@ export class MoveCommand {
 
   /** First repairs a record that a killed server or a restore has left. */
   static async begin(sides: Sides, hosts: SiteHosts, clock: Clock): Promise<MoveCommand> {
+    // Only the nodes know the stage then, and they are not back yet.
+    if (await isGathering(sides.store))
+      throw refused("move from Consul", ["the fabric is being recovered; first run `heddle recover finish`"]);
     let stored = await readMove(sides.store);
     const change = async (to: Partial<MoveRecord>) => (await writeMove(sides.store, stored, to)) ?? stored;
     if (isHeld(stored.record.stage)) stored = await change(abortOf(stored.record));
@@ -57,6 +61,8 @@ export class MoveCommand {
         round: latest.round + 1,
         redirected,
         left: undefined,
+        // The store may be older than Consul's data.
+        importedIndex: undefined,
       });
       survey = await hosts.survey();
     }
@@ -121,9 +127,9 @@ export class MoveCommand {
     assertAccepted("switch to Heddle", [copy, ofSite], isForced);
     if (this.#record.importedIndex === undefined)
       throw refused("switch to Heddle", ["nothing is imported; first run `heddle consul import`"]);
-    const { consul, watched } = this.#sides;
+    const { consul, delays } = this.#sides;
     // The importer knows the keys of the sessions that end from now on.
-    await watched.waitForLockDelays(consul);
+    await delays.waitOut(consul);
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
         await this.#import(importer, repeatImport);
@@ -176,8 +182,9 @@ export class MoveCommand {
         const copy = await returner.copy(this.#record, "final");
         await registry.barrier();
         if (keysIndex() !== index) throw changedMeanwhile("Heddle's keys");
-        // The next import must not delete what Consul has refused.
-        const own = [...new Set([...this.#record.own, ...copy.skipped])];
+        // The next import keeps what Consul has refused, but no token, which nobody could revoke meanwhile.
+        const kept = copy.skipped.filter((subject) => !subject.startsWith("token "));
+        const own = [...new Set([...this.#record.own, ...kept])];
         return { copy, change: { stage: "beside", own, redirected: this.#nodes, incomplete: repeatImport } };
       },
     });
@@ -189,17 +196,13 @@ export class MoveCommand {
   async finish(isWithoutSwitch: boolean, isForced: boolean): Promise<Outcome> {
     const { stage, importedIndex, incomplete } = this.#record;
     const obstacles = obstaclesToFinish(this.#survey);
-    const doubt =
-      this.#sides.watched.keysIndex > (importedIndex ?? 0)
-        ? "Consul's keys have changed since; repeat `heddle consul import`"
-        : incomplete;
     if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
       obstacles.unshift(
         "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
       );
-    else if (stage === "beside" && doubt && !isForced)
+    else if (stage === "beside" && incomplete && !isForced)
       obstacles.push(
-        `the last import does not have all of Consul (${doubt}); start Consul for that, or add --force`,
+        `the last import does not have all of Consul (${incomplete}); start Consul for that, or add --force`,
       );
     if (obstacles.length > 0) throw refused("finish the move", obstacles);
     const finished = {

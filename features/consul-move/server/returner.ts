@@ -78,6 +78,12 @@ export class Returner {
       copy.losses.push(
         `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
       );
+    const created = copy.differences.find(({ kind }) => kind === "token")?.create ?? [];
+    const ofLogins = created.filter((id) => registry.acl.tokens.get(id)?.authMethod);
+    if (ofLogins.length > 0)
+      copy.notes.push(
+        `Consul cannot log out the tokens of these logins, so delete them when their jobs end: ${ofLogins.join(", ")}.`,
+      );
     const desired = registry.kvList("");
     const { puts, deletes, difference } = compareKeys(desired, keys);
     for (const [{ key, value }] of puts)

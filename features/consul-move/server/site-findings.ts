@@ -4,15 +4,13 @@ import { formatDuration, parseJson, shellWord, someOf } from "../../../base/text
 import { declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
 import type { Findings, Stage } from "../messages.ts";
+import { memberStatus, readMembers } from "./consul-members.ts";
 import type { Sides } from "./importer.ts";
 import { type Survey, withoutOption } from "./site-hosts.ts";
 import { siteLosses } from "./site-losses.ts";
 
 const setShape = z.object({ members: z.array(z.object({ section: z.string() })) });
 const copiedSections = ["keys", "queries", "services"];
-const membersShape = z.array(z.object({ Name: z.string(), Status: z.number() }));
-/** Serf's states of a member. */
-const memberStatus = { alive: 1, left: 3 };
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
 export async function siteFindings(
@@ -97,7 +95,7 @@ async function uncoveredMembers(
   { reports, silent }: Survey,
 ): Promise<Map<string, string>> {
   const obstacles = new Map<string, string>();
-  for (const { Name, Status } of await read(consul, "/v1/agent/members", membersShape)) {
+  for (const { Name, Status } of await readMembers(consul)) {
     const node = Name.toLowerCase();
     if (Status === memberStatus.left || (Status === memberStatus.alive && reports.has(node))) continue;
     const why = silent.get(node) ?? "no agent of Heddle runs there; join the host with --beside-consul";

@@ -12,13 +12,13 @@ import { MoveFiles } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { isHeld, type Order, type Outcome } from "../messages.ts";
 import { withCommandLock } from "./command-lock.ts";
-import { markOf, readAllKeys } from "./consul-keys.ts";
+import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
+import { HiddenDelays } from "./hidden-delays.ts";
 import { LeftConsul } from "./left-consul.ts";
 import { MoveCommand } from "./move-command.ts";
 import { abortOf, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
 import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
-import { WatchedConsul } from "./watched-consul.ts";
 import { fenced } from "./write-fence.ts";
 
 const { watchEveryMs, catalogCopyEveryMs, commandLeaseMs, consulTimeoutMs } = consulMoveLimits;
@@ -40,7 +40,7 @@ export interface SiteMoveOptions {
 export class SiteMove {
   readonly #options: SiteMoveOptions;
   readonly #left: LeftConsul;
-  readonly #watched: WatchedConsul;
+  readonly #delays: HiddenDelays;
   /** Apart from the other runner, because a silent Consul must not delay the end of a hold. */
   readonly #holdWatch: Runner;
   readonly #consulWatch: Runner;
@@ -50,7 +50,7 @@ export class SiteMove {
     const { clock, log } = options;
     this.#options = options;
     this.#left = new LeftConsul(clock);
-    this.#watched = new WatchedConsul(clock);
+    this.#delays = new HiddenDelays(clock);
     this.#holdWatch = new Runner({
       action: "end the hold of a lost server",
       clock,
@@ -99,7 +99,7 @@ export class SiteMove {
       const hosts = new SiteHosts({ clock, registry, ask });
       return work(
         await MoveCommand.begin(
-          { consul, store, registry, acl, valueBytesMax, watched: this.#watched },
+          { consul, store, registry, acl, valueBytesMax, delays: this.#delays },
           hosts,
           clock,
         ),
@@ -125,13 +125,26 @@ export class SiteMove {
       log.warn({}, "aborted a switch between Consul and Heddle, because its server is lost");
   }
 
+  async #watchBeside(consul: ConsulApi): Promise<void> {
+    await this.#delays.observe(consul);
+    const index = await readKeysIndex(consul);
+    const stored = await readMove(this.#options.store);
+    const { stage, importedIndex = index, incomplete } = stored.record;
+    if (stored.isBusy || stage !== "beside" || incomplete || index <= importedIndex) return;
+    await writeMove(this.#options.store, stored, {
+      incomplete: "Consul's keys have changed since; repeat `heddle consul import`",
+    });
+  }
+
   async #watchConsul(): Promise<void> {
-    const { store, clock, known } = this.#options;
+    const { store, registry, clock, known } = this.#options;
     const { stage, redirected, sessionIndex = 0 } = parseMove(known());
     if (stage === "finished") return this.#consulWatch.stop();
     await this.#withConsul(async (consul) => {
+      if (stage === "switched")
+        await this.#left.findStrangers(consul, (name) => registry.node(name)?.fabric !== undefined);
       if (stage === "switched" || stage === "returning") await this.#left.renewSessions(consul, sessionIndex);
-      if (stage === "beside") await this.#watched.observe(consul);
+      if (stage === "beside") await this.#watchBeside(consul);
       const stored = await readMove(store);
       if (stored.isBusy) return;
       const { record } = stored;

@@ -229,6 +229,7 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "configuration-ignored": nothing,
   "consul-move-stuck": nothing,
   "consul-copy-incomplete": nothing,
+  "consul-used-after-switch": nothing,
   "consul-written-after-switch": nothing,
   "release-lacks-feature": nothing,
   "descriptors-exhausted": nothing,

@@ -1,0 +1,35 @@
+/**
+ * Consul shows a lock delay only for a key that one names, and the end of a session can delete its keys. This class therefore
+ * notes when such sessions end, so that a switch can wait for their delays.
+ */
+import type { Clock } from "../../../base/clock/index.ts";
+import type { ConsulApi } from "../consul-api.ts";
+import { type ConsulSession, readSessions } from "./consul-keys.ts";
+
+/** Consul's maximum. */
+const lockDelayMaxMs = 60_000;
+
+export class HiddenDelays {
+  readonly #clock: Clock;
+  #sessions: ReadonlyMap<string, ConsulSession> = new Map();
+  #endAtMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async observe(consul: ConsulApi): Promise<void> {
+    const sessions = await readSessions(consul);
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, { behavior, lockDelayMs }] of this.#sessions)
+      if (behavior === "delete" && !sessions.has(id))
+        this.#endAtMs = Math.max(this.#endAtMs, nowMs + Math.min(lockDelayMs, lockDelayMaxMs));
+    this.#sessions = sessions;
+  }
+
+  /** Waits for the delays of the sessions that have ended so far. */
+  async waitOut(consul: ConsulApi): Promise<void> {
+    await this.observe(consul);
+    await this.#clock.sleep(Math.max(0, this.#endAtMs - this.#clock.monotonicMs()));
+  }
+}

@@ -1,0 +1,117 @@
+/** The way back to Consul, and the end of a move, harm nothing that Heddle did not bring. Each test has a site of its own. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, expect, test } from "vitest";
+import { waitFor } from "../lab/command.ts";
+import { ConsulSite } from "../lab/consul-site.ts";
+
+const patiently = { timeout: 30_000, interval: 250 };
+/** This source address passes the redirect. */
+const inConsul = { curl: ["--interface", "127.85.0.1"] };
+const manager = { Policies: [{ Name: "global-management" }] };
+
+let site: ConsulSite;
+afterEach(() => site?.dispose());
+
+async function switched(spec: Partial<Parameters<typeof ConsulSite.open>[0]>, prepare = async () => {}) {
+  site = await ConsulSite.open({ hosts: ["s1"], ...spec });
+  await site.ask(site.host("s1"), "PUT /v1/kv/color", "blue");
+  await site.startHeddle();
+  await prepare();
+  await site.move("import");
+  await site.move("switch");
+  return site.host("s1");
+}
+
+test("a secondary datacenter leaves the ACLs of its federation alone", async () => {
+  let primary = "";
+  site = await ConsulSite.open({
+    hosts: ["s1", "s2"],
+    consul({ name, address, environment }) {
+      const own = { primary_datacenter: "west", bootstrap_expect: 1, retry_join: [] };
+      primary ||= address;
+      if (name === "s1") return { ...own, datacenter: "west" };
+      const token = environment["CONSUL_HTTP_TOKEN"];
+      const tokens = { agent: token, replication: token, default: token };
+      const acl = { enabled: true, default_policy: "deny", enable_token_replication: true, tokens };
+      return { ...own, acl, retry_join_wan: [primary], retry_interval_wan: "1s" };
+    },
+  });
+  const west = site.host("s1");
+  const east = site.host("s2");
+  const revoked = await site.ask(west, "PUT /v1/acl/token", manager);
+  await waitFor("the replication", () => site.ask(east, `GET /v1/acl/token/${revoked.AccessorID}`), 60_000);
+  await site.restartHeddle(east);
+  await waitFor("the import", () => site.move("import", east));
+  await site.move("switch --force", east);
+  await site.ask(west, `DELETE /v1/acl/token/${revoked.AccessorID}`);
+  const created = await site.ask(west, "PUT /v1/acl/token", manager);
+
+  expect((await site.tryMove("switch --back", east)).stderr).toContain("other datacenters share them");
+  await site.move("switch --back --force", east);
+  const write = async ({ SecretID }: { SecretID: string }) =>
+    (await site.http(west, "PUT /v1/kv/a", { token: SecretID })).status;
+  expect([await write(revoked), await write(created)]).toEqual([403, 200]);
+});
+
+test("a snapshot from before the import does not empty Consul", async () => {
+  const snapshot = (action: string) => {
+    const s1 = site.host("s1");
+    s1.run(s1.heddle("snapshot", action, join(s1.dataDir, "../early.snap")));
+  };
+  const s1 = await switched({ acl: "off" }, async () => snapshot("save"));
+  snapshot("restore");
+  expect((await site.tryMove("switch --back")).stderr).toContain("would lose every key");
+  expect(await site.ask(s1, "GET /v1/kv/?keys", undefined, inConsul)).toEqual(["color"]);
+});
+
+test("the services of a set return, and a token that Consul refused stays revoked", async () => {
+  const s1 = await switched({});
+  const apply = (members: object) =>
+    site.fabric.api(s1).json("POST", "/v1/heddle/apply", { declaration: { set: "shop", ...members } });
+  await apply({ services: [{ name: "db", address: "192.0.2.7", port: 5432 }] });
+  const { SecretID } = await site.ask(s1, "PUT /v1/acl/token", { ...manager, ExpirationTTL: "72h" });
+  const { losses } = await site.move("switch --back --dry-run");
+  expect(losses).toEqual([expect.stringContaining("24 hours")]);
+  await site.move("switch --back --force");
+  expect(await site.ask(s1, "GET /v1/catalog/service/db")).toMatchObject([{ ServiceAddress: "192.0.2.7" }]);
+
+  await apply({});
+  await site.move("switch");
+  expect(site.dig(s1, "db.service.consul")).toEqual(["192.0.2.7"]);
+  expect(await site.http(s1, "GET /v1/kv/color", { token: SecretID })).toMatchObject({ status: 403 });
+});
+
+test("a finish without a switch needs a current import, also after a restart", async () => {
+  const s1 = await switched({ acl: "off" });
+  await site.move("switch --back");
+  await site.move("import");
+  const round = () => site.row(s1)?.details?.["round"];
+  const imported = round();
+  await site.ask(s1, "PUT /v1/kv/color", "red");
+  await expect.poll(round, patiently).not.toBe(imported);
+  await site.stopConsul();
+  await site.heddle(s1).stop();
+  await site.restartHeddle(s1);
+  const refusal = async () => (await site.tryMove("finish --without-switch")).stderr;
+  await expect.poll(refusal, patiently).toContain("keys have changed since");
+
+  site.startConsul(s1);
+  await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
+  await waitFor("the import", async () => (await site.move("import")).obstacles.length === 0);
+  await site.stopConsul();
+  await site.move("finish --without-switch");
+  expect(await site.answering(s1)).toBe("Heddle");
+  expect(await site.http(s1, "GET /v1/kv/color?raw")).toEqual({ status: 200, text: "red" });
+});
+
+test("the status names a host that starts only Consul after the switch", async () => {
+  const s1 = await switched({ acl: "off" });
+  const late = site.lab.addHost("late", 1);
+  mkdirSync(site.configDir(late));
+  site.startConsul(late);
+  const summary = () => site.row(s1, "outdated consul")?.summary;
+  await expect.poll(summary, patiently).toContain("Consul runs without Heddle on late");
+  await site.ask(late, "PUT /v1/agent/leave");
+  await expect.poll(summary, patiently).toBeUndefined();
+});

@@ -14,6 +14,8 @@ import { OutputFile } from "./output-file.ts";
 // Both are generous for busy machines; neither is a limit under test.
 const programMs = 60_000;
 const waitMaxMs = 60_000;
+/** The output of a program that runs to its end is its result, which must be whole. */
+const resultBytesMax = 64 * 1024 * 1024;
 
 export interface Finished {
   readonly status: number;
@@ -35,7 +37,7 @@ export function tryRun(command: readonly string[], options: RunOptions = {}): Fi
     input: options.input ?? "",
     timeout: options.timeoutMs ?? programMs,
     killSignal: "SIGKILL",
-    maxBuffer: 64 * 1024 * 1024,
+    maxBuffer: resultBytesMax,
     env: { ...process.env, ...options.env },
   });
   if (result.error && result.status === null)
@@ -52,7 +54,7 @@ export function run(command: readonly string[], options: RunOptions = {}): strin
 
 /** Runs a program to its end without blocking this process. */
 export async function runAsync(command: readonly string[], options: RunOptions = {}): Promise<Finished> {
-  const background = new Background(command, options.env ?? {});
+  const background = new Background(command, options.env ?? {}, resultBytesMax);
   const timer = setTimeout(() => background.kill("SIGKILL"), options.timeoutMs ?? programMs);
   const status = await background.ended;
   clearTimeout(timer);
@@ -79,7 +81,7 @@ function forgetCrashes(command: readonly string[], heddle: string): void {
 /** A program in the background. */
 export class Background {
   readonly #child: ChildProcess;
-  readonly #stdout = new OutputFile();
+  readonly #stdout: OutputFile;
   readonly #stderr: OutputFile;
   readonly #health: Health | undefined;
   readonly #sent = new Set<string>();
@@ -88,7 +90,8 @@ export class Background {
   readonly ended: Promise<number>;
   #running = true;
 
-  constructor(command: readonly string[], env: Readonly<Record<string, string>> = {}) {
+  constructor(command: readonly string[], env: Readonly<Record<string, string>> = {}, keptMax?: number) {
+    this.#stdout = new OutputFile(undefined, keptMax);
     const [program = "", ...args] = command;
     this.command = command.join(" ");
     const heddle = heddleIn(command);

@@ -8,8 +8,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { StringDecoder } from "node:string_decoder";
 
-/** Maximum number of trailing characters kept in memory. */
-const keptMax = 1024 * 1024;
 let fileCount = 0;
 
 export class OutputFile {
@@ -18,12 +16,14 @@ export class OutputFile {
   readonly #decoder = new StringDecoder("utf8");
   readonly #chunk = Buffer.alloc(64 * 1024);
   readonly #onText: ((text: string) => void) | undefined;
+  readonly #keptMax: number;
   #position = 0;
   #kept = "";
   #open = true;
 
-  /** `onText` gets all output, also that which `text` no longer has. */
-  constructor(onText?: (text: string) => void) {
+  /** `onText` gets all output, also that which `text` no longer has. `keptMax` trailing characters stay in memory. */
+  constructor(onText?: (text: string) => void, keptMax = 1024 * 1024) {
+    this.#keptMax = keptMax;
     this.#onText = onText;
     const path = join(tmpdir(), `heddle-output-${process.pid}-${fileCount++}`);
     this.fd = openSync(path, "ax+", 0o600);
@@ -47,7 +47,7 @@ export class OutputFile {
   }
 
   add(text: string): void {
-    this.#kept = (this.#kept + text).slice(-keptMax);
+    this.#kept = (this.#kept + text).slice(-this.#keptMax);
     this.#onText?.(text);
   }
 

@@ -1,7 +1,7 @@
 /** `--beside-consul` for `up`, `server` and `agent`: completes their flags with the settings of this host's Consul agent. */
 import type { Command } from "commander";
 import { parseHostPort, printHostPort } from "../daemon/index.ts";
-import { isMoveFinished, loadConsulHost, spareOffset } from "../features/index.ts";
+import { isMoveFinished, isRedirected, loadConsulHost, spareOffset } from "../features/index.ts";
 import type { ProcessFlags } from "./options.ts";
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -11,6 +11,11 @@ const listeners = ["http", "plainHttp", "https", "dns", "serverHttp", "serverHtt
 /** Returns the address in a value of the option, whose key in the configuration file may just be `true`. */
 export function consulAddressOf(value: unknown): string | undefined {
   return typeof value === "string" && value !== "true" ? value : undefined;
+}
+
+/** The clients of a redirected host depend on the move, whatever the configuration says. */
+export function isInMove({ besideConsul, dataDir }: ProcessFlags): boolean {
+  return Boolean(besideConsul) || isRedirected(dataDir);
 }
 
 /** Returns the function that completes the flags, also at a reload. @throws the errors of `examineConsul` and `followSettings` */
@@ -34,7 +39,7 @@ export async function followConsul<T extends ProcessFlags>(
     consul ? followSettings(consul.settings, consul.facts, givenIn(flags)) : files.followed();
   const atStart = followed(first);
   consul?.save();
-  if (consul) files.write("followed", { ...files.followed(), ...atStart });
+  if (consul) files.write("followed", atStart);
   return (flags) => {
     const all = { ...(flags as Flags) };
     for (const [key, value] of Object.entries(followed(flags))) {

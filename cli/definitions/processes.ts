@@ -256,10 +256,9 @@ async function asProcess<Flags extends ProcessFlags>(
   try {
     await configured<Flags>(command, async (flags, reread) => {
       runDir = flags.runDir;
-      const { isRedirected } = await import("../../features/index.ts");
-      // The clients of a redirected host depend on the move, whatever the configuration says.
-      if (!flags.besideConsul && !isRedirected(flags.dataDir)) return run(flags, reread);
-      const complete = await (await import("../beside-consul.ts")).followConsul(command, flags);
+      const { isInMove, followConsul } = await import("../beside-consul.ts");
+      if (!isInMove(flags)) return run(flags, reread);
+      const complete = await followConsul(command, flags);
       return run(complete(flags), (use) => reread((now) => use(complete(now))));
     });
   } catch (error) {

@@ -31,12 +31,12 @@ export async function redirect(
   options: RemoteOptions & { readonly off?: boolean },
 ) {
   const outcome = await run(options, "redirect", { nodes, off: options.off ?? false });
-  const { redirected } = outcome;
-  print(options, outcome, () =>
+  const { redirected, notes } = outcome;
+  const state =
     redirected.length === 0
-      ? "No host is redirected, so all clients reach Consul itself."
-      : `On ${someOf(redirected, namedMax)}, Heddle answers DNS and passes HTTP on to Consul.`,
-  );
+      ? "No running host is redirected, so their clients reach Consul itself."
+      : `On ${someOf(redirected, namedMax)}, Heddle answers DNS and passes HTTP on to Consul.`;
+  print(options, outcome, () => [state, ...notes].join("\n"));
 }
 
 export async function switchSides(options: MoveOptions & { readonly back?: boolean }): Promise<void> {

@@ -66,6 +66,7 @@ export const questionKind = "consul-move";
 export const questionShape = z.object({ kind: z.literal(questionKind), isSurvey: z.boolean() });
 
 export const hostReportShape = z.object({
+  isRedirected: z.boolean(),
   stage: stageShape,
   round: z.int(),
   /** Absent once the host has carried out the order of that round. */

@@ -130,6 +130,12 @@ test("a change in Heddle before the switch cannot take effect with it", async ()
   const checks = async () => Object.keys(await site.fabric.api(c1).json("GET", "/v1/agent/checks"));
   await expect.poll(checks, patiently).not.toContain("_service_maintenance:web");
 
+  await heddle(c1, "service", "register", "--name", "unseen");
+  expect((await site.tryMove("switch")).stderr).toContain(
+    "service unseen is not in Consul, and would appear",
+  );
+  await heddle(c1, "service", "deregister", "unseen");
+
   const declare = (members: object) =>
     site.fabric.api(s1).json("POST", "/v1/heddle/apply", { declaration: { set: "shop", ...members } });
   await declare({ keys: { "shop/color": "blue" } });

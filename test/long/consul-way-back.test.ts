@@ -61,7 +61,8 @@ test("a snapshot from before the import does not empty Consul", async () => {
   };
   const s1 = await switched({ acl: "off" }, async () => snapshot("save"));
   snapshot("restore");
-  expect((await site.tryMove("switch --back")).stderr).toContain("would lose every key");
+  await site.ask(s1, "PUT /v1/kv/since", "1");
+  expect((await site.tryMove("switch --back")).stderr).toContain("a snapshot was restored");
   expect(await site.ask(s1, "GET /v1/kv/?keys", undefined, inConsul)).toEqual(["color"]);
 });
 
@@ -103,6 +104,53 @@ test("a finish without a switch needs a current import, also after a restart", a
   await site.move("finish --without-switch");
   expect(await site.answering(s1)).toBe("Heddle");
   expect(await site.http(s1, "GET /v1/kv/color?raw")).toEqual({ status: 200, text: "red" });
+});
+
+test("a change of Consul's settings does not block the way back", async () => {
+  let rack = "first";
+  const s1 = await switched({ acl: "off", consul: () => ({ node_meta: { rack } }) });
+  rack = "second";
+  await site.stopConsul();
+  site.startConsul(s1);
+  await waitFor("the way back", () => site.move("switch --back"));
+  const { obstacles } = JSON.parse((await site.tryMove("switch --dry-run --json")).stdout);
+  expect(obstacles).toEqual([expect.stringContaining("have changed since Heddle read them (meta)")]);
+});
+
+test("a host that a purge has given back to Consul stays there", async () => {
+  const s1 = await switched({ acl: "off" });
+  s1.run(s1.heddle("down", "--purge", "--force", "--data-dir", s1.dataDir));
+  const start = site.launchHeddle(s1);
+  start.expectFault(/./);
+  expect(await start.ended).not.toBe(0);
+  expect(start.stdout + start.stderr).toContain("given this host back to Consul");
+  expect(await site.answering(s1)).toBe("Consul");
+});
+
+test("a setting that Consul has lost stays off after the finish", async () => {
+  let scripts = true;
+  site = await ConsulSite.open({
+    hosts: ["s1"],
+    acl: "off",
+    consul: () => ({ enable_script_checks: scripts }),
+  });
+  const s1 = site.host("s1");
+  const restart = async () => {
+    await site.heddle(s1).stop();
+    await site.restartHeddle(s1);
+  };
+  await site.startHeddle();
+  scripts = false;
+  await site.stopConsul();
+  site.startConsul(s1);
+  await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
+  await restart();
+  await waitFor("the import", async () => (await site.move("import")).obstacles.length === 0);
+  await site.stopConsul();
+  await site.move("finish --without-switch --force");
+  await restart();
+  const body = { Name: "script", Args: ["true"], Interval: "1h" };
+  expect(await site.http(s1, "PUT /v1/agent/check/register", { body })).toMatchObject({ status: 400 });
 });
 
 test("the status names a host that starts only Consul after the switch", async () => {

@@ -123,6 +123,7 @@ export class HostMove {
       stage,
       round,
       pending,
+      isRedirected: this.#options.redirect.isOn,
       survey: isSurvey && stage !== "finished" ? await this.#survey() : undefined,
     };
   }
@@ -274,8 +275,7 @@ export class HostMove {
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());
-      const isChanged = !isDeepStrictEqual({ ...now, losses: [] }, { ...settings, losses: [] });
-      const obstacles = [...(isChanged ? [changedSettings] : []), ...plan.obstacles];
+      const obstacles = [...(isImport ? changedSettings(settings, now) : []), ...plan.obstacles];
       if (isImport) obstacles.push(...this.#obstacles.lasting.filter((each) => !obstacles.includes(each)));
       const losses = isImport
         ? [
@@ -317,8 +317,16 @@ export class HostMove {
   }
 }
 
-const changedSettings =
-  "Consul's settings have changed since Heddle read them; end the redirect of this host, and repeat its set-up";
+function changedSettings(before: ConsulSettings, now: ConsulSettings): string[] {
+  const fields = Object.keys(before) as (keyof ConsulSettings)[];
+  const changed = fields.filter(
+    (field) => field !== "losses" && !isDeepStrictEqual(before[field], now[field]),
+  );
+  if (changed.length === 0) return [];
+  return [
+    `Consul's settings have changed since Heddle read them (${changed.join(", ")}); end the redirect of this host, and repeat its set-up`,
+  ];
+}
 
 const changedToken =
   "the default token has changed since the switch, and Consul has the earlier one; set it again after the way back";

@@ -8,6 +8,7 @@ import { messageOf } from "../../../base/errors/index.ts";
 import type { Registrations } from "../../../daemon/agent/index.ts";
 import {
   type CheckDefinition,
+  isInternal,
   isMaintenanceCheck,
   registrarMeta,
   tagOverrideWarning,
@@ -119,9 +120,15 @@ export function planImport(
     const current = state.service(id);
     if (kind !== "") plan.losses.push(`service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
-    else if (current?.meta[registrarMeta.source])
-      plan.obstacles.push(`service ${id} is also that of a container's labels; remove one of the two`);
-    else {
+    else if (current?.meta[registrarMeta.source]) {
+      // Registrator has registered it from the same labels.
+      const hasCheck = state.checks().some(({ record }) => record.serviceId === id);
+      if (hasCheck || !checksOf.has(id)) services.same++;
+      else
+        plan.obstacles.push(
+          `service ${id} has checks in Consul, but none by its container's labels; add one there`,
+        );
+    } else {
       if (hasOverriddenTags) plan.losses.push(tagOverrideWarning(definition.name));
       if (isNative)
         plan.losses.push(`service ${id} is native to the service mesh, and gets no certificates from Heddle`);
@@ -142,11 +149,17 @@ export function planImport(
         );
     }
   }
-  for (const { id } of state.services())
-    if (fileOf(`service ${id}`) && !consul.services.has(id))
-      plan.losses.push(
-        `service ${id} has a definition file but is not in Consul, and would appear; remove the file`,
-      );
+  for (const service of state.services().filter((each) => !isInternal(each))) {
+    const { id, meta } = service;
+    if (consul.services.has(id) || services.delete.includes(id) || plan.copied.includes(`service ${id}`))
+      continue;
+    const source = meta[registrarMeta.source]
+      ? "its container's labels or variables"
+      : "its registration in Heddle";
+    plan.losses.push(
+      `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
+    );
+  }
   for (const [id, check] of consul.checks) step(`check ${id}`, () => copyStatus(id, check, own));
   return plan;
 }

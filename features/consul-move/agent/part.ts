@@ -1,4 +1,5 @@
 /** The agent's part in a move from Consul. Without `--beside-consul` it loads nothing, and only removes the table of a finished move. */
+import { existsSync, readFileSync } from "node:fs";
 import {
   agentPart,
   connectionPart,
@@ -27,10 +28,12 @@ export const consulMovePart = agentPart({
   },
   purge({ kernel, dataDir }) {
     const { access, progress, redirect } = movePaths(dataDir);
+    // After a switch the progress stays too, so that the next start does not take the clients from Consul again.
+    const isBeside = existsSync(progress) && readFileSync(progress, "utf8").includes('"stage":"beside"');
     return {
       undo: (isDryRun) => removeTable(kernel, isDryRun),
       // The settings stay, because the configuration may still name them.
-      files: isFinished(dataDir) ? [] : [redirect, progress, access],
+      files: isFinished(dataDir) ? [] : [redirect, access, ...(isBeside ? [progress] : [])],
     };
   },
 });

@@ -1,5 +1,6 @@
 /** Makes the registrations of this host's Consul agent equal to Heddle's, for the way back. */
 import { hash } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
 import { isFabricError } from "../../../base/errors/index.ts";
 import {
   type CheckRecord,
@@ -71,7 +72,8 @@ export function planReturn(
   for (const service of state.services().filter((each) => !isInternal(each))) {
     const { id } = service;
     if (service.meta[registrarMeta.source] || service.kind !== "") {
-      plan.losses.push(`service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`);
+      if (!consul.services.has(id))
+        plan.losses.push(`service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`);
       continue;
     }
     plan.copied.push(`service ${id}`);
@@ -94,20 +96,14 @@ export function planReturn(
   return plan;
 }
 
+/** It covers the whole files, because Heddle's definitions lack their tokens. */
 export function filesDigest({ state, fileOf }: OwnRegistrations): string {
-  const services = state.services().filter(({ id }) => fileOf(`service ${id}`));
-  const checks = state.checks().filter(({ record }) => fileOf(`check ${record.id}`));
-  const entries = [
-    ...services.map(serviceJson),
-    ...checks.map(({ record, definition }) => [record.id, checkJson(definition)]),
-  ];
-  return hash(
-    "sha256",
-    entries
-      .map((entry) => JSON.stringify(entry))
-      .sort()
-      .join(),
-  );
+  const paths = new Set([
+    ...state.services().flatMap(({ id }) => fileOf(`service ${id}`) ?? []),
+    ...state.checks().flatMap(({ record }) => fileOf(`check ${record.id}`) ?? []),
+  ]);
+  const texts = [...paths].sort().map((path) => (existsSync(path) ? readFileSync(path, "utf8") : ""));
+  return hash("sha256", JSON.stringify(texts));
 }
 
 function bodyOf({ record, definition }: RegisteredCheck): Json {

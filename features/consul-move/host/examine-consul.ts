@@ -38,6 +38,7 @@ export interface ExaminedConsul {
  */
 export async function examineConsul(dataDir: string, address: string | undefined): Promise<ExaminedConsul> {
   const files = new MoveFiles(dataDir);
+  assertNotAbandoned(files);
   const saved = files.settings();
   const { defaultToken: tokenPath } = files.paths;
   const kept = (settings: ConsulSettings, save: () => void) => ({
@@ -67,6 +68,25 @@ export async function examineConsul(dataDir: string, address: string | undefined
   } finally {
     consul.close();
   }
+}
+
+/** Only a forced purge leaves a later stage without the token. Consul has had the clients since. @throws MOVE_REFUSED */
+function assertNotAbandoned(files: MoveFiles): void {
+  const { stage } = files.progress();
+  if (
+    stage === "beside" ||
+    stage === "finished" ||
+    existsSync(files.paths.access) ||
+    existsSync(files.paths.redirect)
+  )
+    return;
+  throw new FabricError(
+    "MOVE_REFUSED",
+    "start beside Consul: a purge has given this host back to Consul after the switch",
+    {
+      fix: `to rejoin the switched site, delete ${files.paths.progress}; if all hosts are back on Consul, delete Heddle's data directory on each, and begin again`,
+    },
+  );
 }
 
 /** The variables are those of Consul's own commands. */

@@ -24,7 +24,7 @@ const progressShape = z.object({
   round: z.int(),
   /** The registrations that came from Consul, as `service ID` and `check ID`. A copy removes no others. */
   copied: z.array(z.string()),
-  /** The digest of the entries of definition files at the last copy from Consul. */
+  /** The digest of the definition files at the last copy from Consul. */
   filesDigest: z.string().optional(),
 });
 export type Progress = z.infer<typeof progressShape>;

@@ -27,9 +27,14 @@ export class HiddenDelays {
     this.#sessions = sessions;
   }
 
-  /** Waits for the delays of the sessions that have ended so far. */
+  /** Also waits for the delays that begin meanwhile, but not for ever. */
   async waitOut(consul: ConsulApi): Promise<void> {
-    await this.observe(consul);
-    await this.#clock.sleep(Math.max(0, this.#endAtMs - this.#clock.monotonicMs()));
+    const giveUpMs = this.#clock.monotonicMs() + 2 * lockDelayMaxMs;
+    for (;;) {
+      await this.observe(consul);
+      const leftMs = Math.min(this.#endAtMs, giveUpMs) - this.#clock.monotonicMs();
+      if (leftMs <= 0) return;
+      await this.#clock.sleep(leftMs);
+    }
   }
 }

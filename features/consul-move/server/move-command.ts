@@ -55,7 +55,7 @@ export class MoveCommand {
       const stage = ({ switching: "beside", returning: "switched" } as Partial<Record<Stage, Stage>>)[
         latest.stage
       ];
-      const redirected = [...survey.reports.keys()];
+      const redirected = [...survey.reports].flatMap(([node, report]) => (report.isRedirected ? node : []));
       stored = await change({
         stage: stage ?? latest.stage,
         round: latest.round + 1,
@@ -107,13 +107,19 @@ export class MoveCommand {
     const why = (node: string) =>
       this.#survey.silent.get(node) ?? "it is no live node; `heddle node ls` lists them";
     const obstacles = unknown.map((node) => `node ${node} takes no part: ${why(node)}`);
-    if (importedIndex === undefined) obstacles.push("nothing is imported; first run `heddle consul import`");
+    if (isOn && importedIndex === undefined)
+      obstacles.push("nothing is imported; first run `heddle consul import`");
     // DNS would lack the services of these hosts.
     else if (isOn) obstacles.push(...(await this.#findings()).obstacles);
     if (obstacles.length > 0) throw refused(action, obstacles);
     const others = redirected.filter((node) => !chosen.includes(node));
     await this.#order({ redirected: isOn ? [...others, ...chosen] : others, wasAborted: false }, chosen);
-    return this.#outcome(emptyCopy());
+    const down = chosen.filter((node) => !this.#nodes.includes(node));
+    const notes = down.map(
+      (node) =>
+        `Node ${node} stays redirected, and its clients reach nothing, until you start its agent or purge it.`,
+    );
+    return this.#outcome({ ...emptyCopy(), notes });
   }
 
   async switchToHeddle({ isDryRun, isForced }: Choices): Promise<Outcome> {
@@ -185,7 +191,16 @@ export class MoveCommand {
         // The next import keeps what Consul has refused, but no token, which nobody could revoke meanwhile.
         const kept = copy.skipped.filter((subject) => !subject.startsWith("token "));
         const own = [...new Set([...this.#record.own, ...kept])];
-        return { copy, change: { stage: "beside", own, redirected: this.#nodes, incomplete: repeatImport } };
+        return {
+          copy,
+          change: {
+            stage: "beside",
+            own,
+            wasRestored: undefined,
+            redirected: this.#nodes,
+            incomplete: repeatImport,
+          },
+        };
       },
     });
     // A client of a node without Consul must not go on seeing itself as a holder. The next import repeats this.

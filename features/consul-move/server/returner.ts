@@ -45,10 +45,12 @@ export class Returner {
   }
 
   /** @throws MOVE_ABORTED, MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
-  async copy({ own, skipped }: MoveRecord, step: ReturnStep): Promise<Copy> {
+  async copy({ own, skipped, wasRestored }: MoveRecord, step: ReturnStep): Promise<Copy> {
     const { consul, registry } = this.#sides;
     const ownToken = await assertManages(this.#sides);
     const copy = emptyCopy();
+    if (wasRestored)
+      copy.losses.push("a snapshot was restored in Heddle, so Consul would lose what that snapshot lacks");
     const sessions = await readSessions(consul);
     const options: CopyOptions = {
       from: this.#from,

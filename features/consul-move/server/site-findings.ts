@@ -75,7 +75,7 @@ async function setsWithConsulsData(store: Sides["store"]): Promise<string[]> {
     const sections = setShape.parse(parseJson(value)).members.map(({ section }) => section);
     const shared = copiedSections.filter((section) => sections.includes(section));
     if (shared.length === 0) return [];
-    return `set ${key.slice(declaredSetsPrefix.length)} declares ${shared.join(" and ")}, for which Consul is the authority; apply it without them until the switch`;
+    return `set ${key.slice(declaredSetsPrefix.length)} declares ${shared.join(" and ")}, for which Consul is the authority; take them out of its file until the switch, or run \`heddle set rm\` if it has nothing else`;
   });
 }
 

@@ -4,11 +4,12 @@ import { type ApiHandler, type ApiResponse, pathOf } from "../../../api/index.ts
 import { FabricError } from "../../../base/errors/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { refusedHeader } from "../messages.ts";
-import { type MoveRecord, parseMove, readMove } from "./move-record.ts";
+import { type MoveRecord, parseMove, readMove, writeMove } from "./move-record.ts";
 
 /** Not anchored, because the router accepts several spellings of a path. Tenants own keys and tokens too. */
 const copiedPaths =
   /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl|heddle\/(?:kv|history|restore|tenants))\b/;
+const restorePaths = /\/v1\/(?:snapshot|heddle\/restore)\b/;
 
 /** @param known the record as this server last saw it, which may be outdated */
 export async function fenced(
@@ -18,6 +19,7 @@ export async function fenced(
   request: Parameters<ApiHandler>[0],
 ): Promise<ApiResponse> {
   const path = percentDecode(pathOf(request.target));
+  if (restorePaths.test(path)) await noteRestore(store);
   const isOpen = ({ stage, round }: MoveRecord) =>
     stage === "switched" || stage === "finished" || round === 0;
   if (!copiedPaths.test(path) || isOpen(parseMove(known)) || isOpen((await readMove(store)).record))
@@ -32,4 +34,11 @@ export async function fenced(
   const isOwn = path.startsWith("/v1/heddle/");
   const headers = { [refusedHeader]: "refused", "Content-Type": isOwn ? "application/json" : "text/plain" };
   return { status: 409, headers, body: isOwn ? JSON.stringify(error) : error.message };
+}
+
+/** The way back must not take a restore for the clients' deletions. */
+async function noteRestore(store: Store): Promise<void> {
+  const stored = await readMove(store);
+  if (stored.record.stage === "switched" && !stored.isBusy)
+    await writeMove(store, stored, { wasRestored: true });
 }

@@ -103,6 +103,8 @@ export interface RegistryReads {
   changesAfter(prefix: string, after: ChangePosition): ChangeCursor;
   readonly ownerChanges: Readonly<Pick<OwnerChanges, "isOfFormerOwner" | "latest">>;
   contact(): StoreContact;
+  /** The time since a shared store last delivered a write, or Infinity. */
+  sinceSharedWriteMs(): number;
   status(): RegistryStatus;
   /** The running servers, oldest first. */
   servers(): readonly ServerEntry[];

@@ -178,6 +178,10 @@ export class Registry implements RegistryReads {
     return this.#freshness.contact();
   }
 
+  sinceSharedWriteMs(): number {
+    return this.#freshness.sinceSharedWriteMs;
+  }
+
   status(): RegistryStatus {
     const { catalog: state, kv, damaged } = this.#state;
     return {

@@ -46,6 +46,7 @@ export interface ContentReads
     | Exclude<keyof RegistryProgress, "datacenter" | "index" | "indexOf">
     | "onChange"
     | "status"
+    | "sinceSharedWriteMs"
     | "hasInstance"
     | "serviceOfNode"
     | "checkOfNode"

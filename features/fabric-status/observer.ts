@@ -99,7 +99,7 @@ interface Observation {
 export class FabricObserver {
   readonly #options: FabricObserverOptions;
   #cached:
-    | { readonly observation: Promise<Observation>; readonly following: boolean; untilMs: number }
+    | { readonly observation: Promise<Observation>; readonly contact: string; untilMs: number }
     | undefined;
   #stored: StoredFacts = {
     recovery: undefined,
@@ -134,15 +134,20 @@ export class FabricObserver {
   #observed(): Promise<Observation> {
     const { clock, registry } = this.#options;
     // The advice for a lost store must not outlast its return.
-    const { following } = registry.contact();
-    if (this.#cached?.following === following && clock.monotonicMs() < this.#cached.untilMs)
+    const contact = `${registry.contact().following} ${this.#hasWritten()}`;
+    if (this.#cached?.contact === contact && clock.monotonicMs() < this.#cached.untilMs)
       return this.#cached.observation;
     const observation = this.#observe().finally(() => {
       cached.untilMs = clock.monotonicMs() + fabricStatusLimits.statusCacheMs;
     });
-    const cached = { observation, following, untilMs: Number.POSITIVE_INFINITY };
+    const cached = { observation, contact, untilMs: Number.POSITIVE_INFINITY };
     this.#cached = cached;
     return observation;
+  }
+
+  /** A write needs a quorum, and can arrive before the first confirmation after an outage. */
+  #hasWritten(): boolean {
+    return this.#options.registry.sinceSharedWriteMs() < recentWriteMs;
   }
 
   async #observe(): Promise<Observation> {
@@ -174,7 +179,7 @@ export class FabricObserver {
     const ofLinks = examineLinks(links, nowMs);
     // This server sees broken links itself, and the rows that repeat them lag behind.
     const isRepeated = ({ name, code }: FailingRow, isSelf: boolean) =>
-      ((isRead || hasAnswered) && code !== undefined && ofLostStore.includes(code)) ||
+      ((isRead || hasAnswered || this.#hasWritten()) && code !== undefined && ofLostStore.includes(code)) ||
       (name === "recovery" && recovery !== undefined) ||
       (name === "links" && ofLinks.problems.length > 0) ||
       (code === "link-broken" && isSelf);
@@ -326,6 +331,7 @@ export class FabricObserver {
 
 /** Rows with these codes outlast the return of the store by some seconds, and their advice would then do harm. */
 const ofLostStore: readonly string[] = ["etcd-no-quorum", "store-lost"];
+const recentWriteMs = 3000;
 
 function unread({ observedBy, store }: FabricStatus): FabricProblem {
   return {

@@ -49,6 +49,7 @@ export class Freshness {
   readonly #roundTrip = new RoundTrip();
   #revision = 0;
   #confirmedAtMs: number;
+  #changedAtMs = Number.NEGATIVE_INFINITY;
   #isWatching = true;
   #isShared: boolean;
   #loss = new AbortController();
@@ -84,6 +85,10 @@ export class Freshness {
     return this.#loss.signal;
   }
 
+  get sinceSharedWriteMs(): number {
+    return this.#options.clock.monotonicMs() - this.#changedAtMs;
+  }
+
   contact(): StoreContact {
     if (this.isAlwaysCurrent) return inContact;
     const lastContactMs = Math.ceil(this.#ageMs());
@@ -99,6 +104,8 @@ export class Freshness {
   }
 
   reached(revision: number): void {
+    if (this.#isShared && this.#revision > 0 && revision > this.#revision)
+      this.#changedAtMs = this.#options.clock.monotonicMs();
     this.#revision = Math.max(this.#revision, revision);
     this.#waiters.reached(this.#revision);
   }

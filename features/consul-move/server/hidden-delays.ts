@@ -3,11 +3,12 @@
  * notes when such sessions end, so that a switch can wait for their delays.
  */
 import type { Clock } from "../../../base/clock/index.ts";
+import { registryLimits } from "../../../registry/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
 import { type ConsulSession, readSessions } from "./consul-keys.ts";
 
-/** Consul's maximum. */
-const lockDelayMaxMs = 60_000;
+/** Consul has the same maximum. */
+const { lockDelayMaxMs } = registryLimits;
 
 export class HiddenDelays {
   readonly #clock: Clock;

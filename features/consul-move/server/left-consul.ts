@@ -30,7 +30,7 @@ export class LeftConsul {
     if (this.#strangers.length === 0) return ofKeys;
     const ofHosts: Problem = {
       code: "consul-used-after-switch",
-      summary: `Consul runs without Heddle on ${someOf(this.#strangers)}, where clients get the data of before the switch`,
+      summary: `Consul runs without Heddle on ${someOf(this.#strangers)}, so the clients there get outdated data`,
       fix: "run `heddle join --beside-consul` there, or stop Consul there",
     };
     return [...ofKeys, ofHosts];

@@ -19,11 +19,15 @@ export async function fenced(
   request: Parameters<ApiHandler>[0],
 ): Promise<ApiResponse> {
   const path = percentDecode(pathOf(request.target));
-  if (restorePaths.test(path)) await noteRestore(store);
   const isOpen = ({ stage, round }: MoveRecord) =>
     stage === "switched" || stage === "finished" || round === 0;
-  if (!copiedPaths.test(path) || isOpen(parseMove(known)) || isOpen((await readMove(store)).record))
-    return handle(request);
+  if (!copiedPaths.test(path) || isOpen(parseMove(known)) || isOpen((await readMove(store)).record)) {
+    const response = await handle(request);
+    // A refused request, such as one without rights, has restored nothing.
+    const isRefused = response.status >= 400 && response.status < 500;
+    if (restorePaths.test(path) && !isRefused) await noteRestore(store);
+    return response;
+  }
   const error = new FabricError(
     "MOVE_REFUSED",
     "write to Heddle's copy: Consul is the authority for this data",
@@ -39,6 +43,6 @@ export async function fenced(
 /** The way back must not take a restore for the clients' deletions. */
 async function noteRestore(store: Store): Promise<void> {
   const stored = await readMove(store);
-  if (stored.record.stage === "switched" && !stored.isBusy)
+  if (stored.record.stage === "switched" && !stored.record.wasRestored)
     await writeMove(store, stored, { wasRestored: true });
 }

@@ -193,7 +193,7 @@ describe("with a server and an agent", () => {
     expect(stdout).toMatch(
       /^backup +the backup on \S+ has failed.*\n +output .*no space left on device; free space in/m,
     );
-    expect(stdout).toMatch(/^backups +degraded +last good one \d+ s ago, on \S+: .*1\.snapshot$/m);
+    expect(stdout).toMatch(/^backups +degraded +last good one (just now|\d+ s ago), on \S+: .*1\.snapshot$/m);
     rmSync(join(disk, "ballast"));
     expect(save("2.snapshot", "1h").status).toBe(0);
     await until(problems).toEqual([]);

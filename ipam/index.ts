@@ -49,7 +49,14 @@ export {
   type SuspendedNetwork,
 } from "./plan/network.ts";
 export type { LabelChanges } from "./plan/network-labels.ts";
-export { drawPool, isDefaultRoute, poolCandidates, type UsedRange, usesOf } from "./plan/pool-draw.ts";
+export {
+  drawPool,
+  familiesToDraw,
+  isDefaultRoute,
+  poolCandidates,
+  type UsedRange,
+  usesOf,
+} from "./plan/pool-draw.ts";
 export { isUsable } from "./plan/pool-layout.ts";
 export { ipamKeys } from "./plan/records.ts";
 export { type RoutedClients, routedClientSettings, routedClientsOf } from "./plan/routed-clients.ts";

@@ -103,7 +103,7 @@ export class ApiClient {
     return this.json("GET", "/v1/heddle/networks");
   }
 
-  /** The server draws the pools if the spec has none. */
+  /** The server draws the pools that the spec lacks. */
   createNetwork({ pools, ...spec }: NetworkSpec): Promise<NetworkRecord> {
     return this.json("POST", "/v1/heddle/networks", { ...spec, ...(pools.length > 0 && { pools }) });
   }

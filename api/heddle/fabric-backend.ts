@@ -3,7 +3,7 @@
  * own state.
  */
 
-import type { Cidr } from "../../base/addr/index.ts";
+import type { Cidr, Family } from "../../base/addr/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
@@ -27,8 +27,12 @@ export interface CountedPool extends PoolUse {
 export interface FabricBackend {
   networks(): Promise<readonly NetworkRecord[]>;
   /** Returns free pools for a network, which overlap none of `avoided` either. @throws IPAM_POOL_EXHAUSTED */
-  drawPools(network: string, avoided?: readonly Cidr[]): Promise<readonly Cidr[]>;
-  /** Draws the pools if the spec has none. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, TENANT_NOT_FOUND */
+  drawPools(
+    network: string,
+    families: readonly Family[],
+    avoided?: readonly Cidr[],
+  ): Promise<readonly Cidr[]>;
+  /** Draws the pools that the spec lacks. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, TENANT_NOT_FOUND */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
   updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord>;

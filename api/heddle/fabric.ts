@@ -29,6 +29,10 @@ export const networkSpec = z
   .strictObject({
     name: z.string().max(63),
     pools: z.array(poolSpec).min(1).max(8),
+    ipv6: z
+      .boolean()
+      .exactOptional()
+      .describe("Draws an IPv6 pool unless `pools` has one. Default: true without `pools` and `docker`."),
     backend: z.enum(backendNames).exactOptional(),
     mtu: z.int().exactOptional(),
     masquerade: z.boolean().exactOptional(),
@@ -68,7 +72,7 @@ export const networkSpec = z
 
 const network = z
   .strictObject({
-    ...networkSpec.shape,
+    ...networkSpec.omit({ ipv6: true }).shape,
     pools: z.array(z.strictObject({ ...poolSpec.shape, blockPrefix: z.int() })),
     backend: z.enum(backendNames),
     masquerade: z.boolean(),
@@ -164,7 +168,8 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       needs: "operator:write",
       method: "POST",
       path: "/v1/heddle/networks",
-      summary: "Creates a network. Without `pools`, it gets an IPv4 and an IPv6 pool that no node uses.",
+      summary:
+        "Creates a network. Without `pools`, it gets an IPv4 pool that no node uses, and an IPv6 pool unless it is for Docker.",
       body: networkSpec.partial({ pools: true }),
       answers: { 201: { description: "The network.", schema: network } },
       handle: async (call, { body: { pools = [], ...spec } }) =>

@@ -7,6 +7,7 @@ import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import {
   deniesMetadata,
+  familiesOf,
   type Isolation,
   type NetworkRecord,
   type NetworkSpec,
@@ -32,6 +33,7 @@ interface DenyOptions {
 }
 
 interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
+  readonly ipv6?: boolean;
   readonly tenant?: string;
   readonly backend?: BackendName;
   readonly mtu?: string;
@@ -105,6 +107,10 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   if (fresh.length > 0)
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",
+    );
+  if (docker && familiesOf(network).length > 1)
+    process.stderr.write(
+      `heddle: ${printable(name)} has IPv6, unlike a default network of Docker; let its servers listen on :: too, because clients such as HAProxy try only the first address of a name\n`,
     );
   if (docker !== undefined || (network.docker && fresh.length > 0)) await awaitDockerNetworks(options);
   const changed = [
@@ -190,6 +196,7 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
 function specOf(
   name: string,
   {
+    ipv6,
     backend,
     mtu,
     masquerade,
@@ -216,6 +223,7 @@ function specOf(
   return {
     name,
     pools: poolSpecs(`create network ${JSON.stringify(name)}`, rest),
+    ...(ipv6 && { ipv6 }),
     ...(backend && { backend }),
     ...(encrypt && { backend: "wireguard" }),
     masquerade,

@@ -23,6 +23,7 @@ const removalPauseMs = 3000;
 
 interface AddOptions extends RemoteOptions {
   readonly pool?: readonly string[];
+  readonly ipv6?: boolean;
   readonly docker?: boolean;
   readonly encrypt?: boolean;
   readonly deny?: readonly string[];
@@ -32,12 +33,13 @@ interface AddOptions extends RemoteOptions {
 }
 
 export async function add(name: string, options: AddOptions): Promise<void> {
-  const { pool = [], docker = false, encrypt, deny, allowMetadata, adopt } = options;
+  const { pool = [], ipv6, docker = false, encrypt, deny, allowMetadata, adopt } = options;
   const warnings = options.http === undefined ? poolWarnings(pool) : [];
   const tenant = await connect(options).json<NewTenant>("POST", path, {
     name,
     network: {
       ...(pool.length > 0 && { pools: pool.map((cidr) => ({ cidr })) }),
+      ...(ipv6 && { ipv6 }),
       ...(docker && { docker }),
       ...(encrypt && { backend: "wireguard" }),
       ...(deny && { deny }),

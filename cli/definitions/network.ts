@@ -11,6 +11,7 @@ const separateHelp =
 
 export const dockerHelp =
   "keep a Docker network of the same name on every host, also on those that join later";
+export const ipv6Help = "draw an IPv6 pool too, although --docker or --pool is given";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
 export const metadataHelp =
   "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
@@ -46,8 +47,9 @@ export function defineNetwork(program: Command): void {
     .argument("<name>", "name of the network")
     .option(
       "--pool <cidr...>",
-      "address pools, of IPv4, IPv6 or both (default: one of each that no node uses)",
+      "address pools, of IPv4, IPv6 or both (default: one of each that no node uses; with --docker, only one of IPv4)",
     )
+    .option("--ipv6", ipv6Help)
     .option("--docker", dockerHelp)
     .option(
       "--tenant <name>",

@@ -3,7 +3,13 @@ import { type FabricBackend, nodeOf } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { knownTenant, tenantOfNetwork, tenantOfNetworkName } from "../../base/tenancy/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
-import { changeNetwork, defineNetwork, type NetworkSpec, type PoolAuthority } from "../../ipam/index.ts";
+import {
+  changeNetwork,
+  defineNetwork,
+  familiesToDraw,
+  type NetworkSpec,
+  type PoolAuthority,
+} from "../../ipam/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
 import type { PoolSources } from "./addresses/free-pools.ts";
 import { countPool } from "./addresses/pool-counts.ts";
@@ -21,10 +27,11 @@ export function fabricBackend(
   reports: Pick<NodeReports, "share">,
   questions: PoolSources["questions"],
 ): FabricBackend {
-  const drawPools: FabricBackend["drawPools"] = async (network, avoided) =>
+  const drawPools: FabricBackend["drawPools"] = async (network, families, avoided) =>
     (await import("./addresses/free-pools.ts")).drawFreePools(
       { pools, registry, questions },
       network,
+      families,
       avoided,
     );
   const create = (spec: NetworkSpec) => {
@@ -50,15 +57,16 @@ export function fabricBackend(
     networks: () => pools.networks(),
     drawPools,
     async createNetwork(spec) {
-      if (spec.pools.length > 0) return create(spec);
+      const families = familiesToDraw(spec);
+      if (families.length === 0) return create(spec);
       for (let attempt = 1; ; attempt++) {
-        const drawn = (await drawPools(spec.name)).map((cidr) => ({ cidr }));
+        const drawn = (await drawPools(spec.name, families)).map((cidr) => ({ cidr }));
         try {
-          return await create({ ...spec, pools: drawn });
+          return await create({ ...spec, pools: [...spec.pools, ...drawn] });
         } catch (error) {
           // A concurrent request has drawn the same range.
           const isTaken = isFabricError(error, "IPAM_NETWORK_INVALID") && "otherPool" in error.details;
-          if (!isTaken || attempt === drawsMax) throw error;
+          if (!isTaken || !families.includes(4) || attempt === drawsMax) throw error;
         }
       }
     },

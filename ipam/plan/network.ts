@@ -86,6 +86,8 @@ export interface NetworkSpec extends Omit<DenialChanges, "removeDeny"> {
     readonly gateway?: string;
     readonly exclude?: readonly string[];
   }[];
+  /** Whether a server draws an IPv6 pool; see `familiesToDraw`. It is not stored. */
+  readonly ipv6?: boolean;
   /** Default `auto`. */
   readonly backend?: string;
   readonly mtu?: number;

@@ -11,7 +11,15 @@
  *   3. 100.64.0.0/10 (RFC 6598), for hosts whose VPN routes all private ranges. It is last because carriers, Tailscale
  *      and some clouds number their own services from it.
  */
-import { type Cidr, cidrFromIp, cidrOverlaps, cidrPrefix, ipFromBytes } from "../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFromIp,
+  cidrOverlaps,
+  cidrPrefix,
+  type Family,
+  ipFromBytes,
+} from "../../base/addr/index.ts";
+import type { NetworkSpec } from "./network.ts";
 
 /** A range that a host uses without Heddle. */
 export interface UsedRange {
@@ -51,6 +59,19 @@ export function drawPool(used: readonly UsedRange[], random: (count: number) => 
     }
   }
   return undefined;
+}
+
+/**
+ * Returns the families of the pools that a network still needs. One for Docker gets IPv6 only on request, as with
+ * `docker network create`: most images listen on 0.0.0.0, and clients such as HAProxy try only the first address of a name.
+ */
+export function familiesToDraw({
+  pools,
+  docker,
+  ipv6,
+}: Pick<NetworkSpec, "pools" | "docker" | "ipv6">): readonly Family[] {
+  if (pools.length === 0) return (ipv6 ?? !docker) ? [4, 6] : [4];
+  return ipv6 && !pools.some(({ cidr }) => cidr.includes(":")) ? [6] : [];
 }
 
 /** Returns the uses that a pool would conflict with. Default routes cover every address and do not count. */

@@ -326,7 +326,7 @@ describe("networks are isolated", () => {
 test("with --docker, the agents keep a network in Docker, and touch none that they did not create", async () => {
   const row = (host: typeof h1) => componentsOf(host).find(({ name }) => name === "docker networks");
   const foreign = lab.docker(h2, "network", "create", "shop");
-  const { stderr } = h1.tryRun(h1.heddle("network", "create", "shop", "--docker"));
+  const { stderr } = h1.tryRun(h1.heddle("network", "create", "shop", "--docker", "--ipv6"));
   expect(stderr).toMatch(/^heddle: on h2: .*`docker network rm shop`/);
   expect(row(h2)?.problems).toMatchObject([{ code: "docker-network-missing" }]);
   expect(foreign).toContain(idOf(h2, "shop"));

@@ -2,27 +2,33 @@
 import type { Cidr } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { tenantLabel } from "../../../base/tenancy/index.ts";
-import { defineNetwork, type NetworkRecord } from "../../../ipam/index.ts";
+import { defineNetwork, familiesToDraw, type NetworkRecord } from "../../../ipam/index.ts";
 import type { DeclarationHost } from "./kind.ts";
 import type { SetMember } from "./member.ts";
 import type { Entry } from "./schema.ts";
 
-type Pooled = { readonly name: string; pools: NetworkRecord["pools"] };
+/** `ipv6` stays only until the pools are filled in. */
+type Pooled = Pick<NetworkRecord, "name" | "docker"> & { pools: NetworkRecord["pools"]; ipv6?: boolean };
 
 /** Lets `defineNetwork` check the other fields. */
 const standIn = [{ cidr: "10.0.0.0/16" }];
 
 /** Returns the record of an entry, with an empty list if it has no pools. @throws IPAM_NETWORK_INVALID */
-export function declaredNetwork({ tenant, pools, ...entry }: Entry<"networks">): NetworkRecord {
+export function declaredNetwork({ tenant, pools, ipv6, ...entry }: Entry<"networks">): NetworkRecord {
   if (tenant !== undefined && (entry.labels?.[tenantLabel] ?? tenant) !== tenant)
     throw new FabricError(
       "IPAM_NETWORK_INVALID",
       `declare network ${JSON.stringify(entry.name)}: its label ${tenantLabel} names another tenant; remove the label`,
     );
+  if (pools && ipv6 !== undefined)
+    throw new FabricError(
+      "IPAM_NETWORK_INVALID",
+      `declare network ${JSON.stringify(entry.name)}: its pools decide whether it has IPv6; remove the field ipv6`,
+    );
   const labelled =
     tenant === undefined ? entry : { ...entry, labels: { ...entry.labels, [tenantLabel]: tenant } };
   const record = defineNetwork({ ...labelled, pools: pools ?? standIn }, 0);
-  return pools ? record : { ...record, pools: [] };
+  return pools ? record : { ...record, pools: [], ...(ipv6 !== undefined && { ipv6 }) };
 }
 
 /**
@@ -36,18 +42,21 @@ export async function fillPools(
 ): Promise<ReadonlySet<SetMember>> {
   const networksIn = (some: readonly SetMember[]) => some.filter(({ section }) => section === "networks");
   const specOf = ({ spec }: SetMember) => spec as Pooled;
-  const lacking = () => networksIn(members).filter((member) => specOf(member).pools.length === 0);
-  if (lacking().length === 0) return new Set();
+  const lacking = networksIn(members).filter((member) => specOf(member).pools.length === 0);
+  const drawn = new Set<SetMember>();
+  if (lacking.length === 0) return drawn;
   const known = [...(await fabric.networks()), ...networksIn(stored).map(specOf)];
-  for (const spec of lacking().map(specOf))
+  for (const spec of lacking.map(specOf))
     spec.pools = structuredClone(known.find(({ name }) => name === spec.name)?.pools ?? []);
-  const drawn = lacking();
-  for (const spec of drawn.map(specOf)) {
-    const avoided = networksIn(members).flatMap((member): Cidr[] =>
-      specOf(member).pools.map(({ cidr }) => cidr),
-    );
-    const pools = (await fabric.drawPools(spec.name, avoided)).map((cidr) => ({ cidr }));
-    spec.pools = defineNetwork({ name: spec.name, pools }, 0).pools;
+  for (const member of lacking) {
+    const spec = specOf(member);
+    const families = familiesToDraw(spec);
+    delete spec.ipv6;
+    if (families.length === 0) continue;
+    const avoided = networksIn(members).flatMap((each): Cidr[] => specOf(each).pools.map(({ cidr }) => cidr));
+    const pools = (await fabric.drawPools(spec.name, families, avoided)).map((cidr) => ({ cidr }));
+    spec.pools = [...spec.pools, ...defineNetwork({ name: spec.name, pools }, 0).pools];
+    drawn.add(member);
   }
-  return new Set(drawn);
+  return drawn;
 }

@@ -1,6 +1,6 @@
 /** The life of a tenant through the API of a server. */
 import { describe, expect, test } from "vitest";
-import { cidrOverlaps } from "../../../base/addr/index.ts";
+import { cidrFamily, cidrOverlaps } from "../../../base/addr/index.ts";
 import { declaredFabric, policy, rootToken } from "../../../test/fixtures/declared-fabric.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 
@@ -30,6 +30,18 @@ describe("adding a tenant", () => {
     );
     const all = drawn.flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
     expect(all.filter((a, at) => all.slice(at + 1).some((b) => cidrOverlaps(a, b)))).toEqual([]);
+  });
+
+  test.each([
+    [{ docker: true }, [4]],
+    [{ docker: true, ipv6: true }, [4, 6]],
+    [{ ipv6: false }, [4]],
+    [{ pools: [{ cidr: "10.69.0.0/16" }], ipv6: true }, [4, 6]],
+    [{ pools: [{ cidr: "fd60::/64" }], ipv6: true }, [6]],
+  ])("a network with %j has the families %j", async (network, families) => {
+    const { ask, root } = await tenantFabric();
+    const { networks } = await ask(root, "POST", "/v1/heddle/tenants", { name: "optics", network });
+    expect(networks[0].pools.map(cidrFamily)).toEqual(families);
   });
 
   test.each([

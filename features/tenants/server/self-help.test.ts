@@ -232,6 +232,25 @@ test("an apply draws pools, which a repeated apply and the restorer keep", async
   }
 });
 
+test("a declared network keeps its families, and one for Docker gets IPv6 only on request", async () => {
+  const { ask, applied, refused, root } = await fabric();
+  const withNetworks = (...networks: object[]) => ({ set: "teams", networks });
+  const poolCounts = async () =>
+    Object.fromEntries(
+      (await ask(root, "GET", "/v1/heddle/networks")).map(({ name, pools }) => [name, pools.length]),
+    );
+  await applied(root, withNetworks({ name: "old" }));
+  const old = { name: "old", docker: true };
+  await applied(root, withNetworks(old, { name: "shop", docker: true }));
+  expect(await poolCounts()).toMatchObject({ old: 2, shop: 1 });
+  const both = withNetworks(old, { name: "shop", docker: true, ipv6: true });
+  await applied(root, both);
+  expect(await poolCounts()).toMatchObject({ old: 2, shop: 2 });
+  expect((await applied(root, both)).steps).toEqual([]);
+  const declaration = withNetworks({ name: "lab", pools: ["10.61.0.0/16"], ipv6: true });
+  expect(await refused(root, declaration)).toContain("remove the field ipv6");
+});
+
 test("a declaration takes the names and sizes of quotas as the command does, and explains a mistake", async () => {
   const { applied, refused, registry, root } = await fabric();
   const withQuotas = (quotas: object) => ({ ...declared, tenants: [{ name: "optics", quotas }] });

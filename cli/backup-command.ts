@@ -14,12 +14,12 @@ import { systemClock, waitAtMost } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { sendSignal } from "../base/process/index.ts";
 import { formatDuration } from "../base/text/index.ts";
+import { onStopSignals } from "./stop-signals.ts";
 
 /** The end of the command's standard error that the failure quotes. */
 const quotedCharsMax = 300;
 /** Time in which the other programs of the command may end after its shell. */
 const backgroundWaitMs = 3000;
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** @throws CLI_BACKUP_COMMAND */
 export async function runBackupCommand(command: string, file: string, timeoutMs: number): Promise<void> {
@@ -43,9 +43,8 @@ export async function runBackupCommand(command: string, file: string, timeoutMs:
     if (child.pid !== undefined) sendSignal(-child.pid, "SIGKILL");
     child.stderr?.destroy();
   };
-  const interrupt = () => stop("was interrupted");
   const timer = setTimeout(stop, timeoutMs, `did not end within ${formatDuration(timeoutMs)}`);
-  for (const signal of signals) process.on(signal, interrupt);
+  const stopListening = onStopSignals(() => stop("was interrupted"));
   try {
     const closed = new Promise((resolve) => child.once("close", () => resolve(true)));
     const [status, signal] = await once(child, "exit");
@@ -62,7 +61,7 @@ export async function runBackupCommand(command: string, file: string, timeoutMs:
   } finally {
     clearTimeout(timer);
     child.stderr?.destroy();
-    for (const signal of signals) process.off(signal, interrupt);
+    stopListening();
   }
 }
 

@@ -4,10 +4,10 @@ import { copyFile, open, rename } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { FabricError } from "../base/errors/index.ts";
 import { systemReason } from "../base/files/index.ts";
+import { onStopSignals } from "./stop-signals.ts";
 
 /** Leaves room for the suffix in a name of 255 bytes. */
 const nameCharsMax = 64;
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
  * Runs `write` with a temporary path in the same directory, then renames the result to `file`. When it returns, the file
@@ -18,13 +18,12 @@ export async function writeBeside<T>(file: string, write: (partial: string) => P
     throw unwritable(file, "is a directory; name a file");
   const partial = `${dirname(file)}/${basename(file).slice(0, nameCharsMax)}.${process.pid}.partial`;
   const remove = () => rmSync(partial, { force: true });
-  const end = (signal: NodeJS.Signals) => {
+  const stopListening = onStopSignals((signal) => {
     remove();
     // The shell has to see that a signal terminated this process.
-    for (const each of signals) process.off(each, end);
+    stopListening();
     process.kill(process.pid, signal);
-  };
-  for (const signal of signals) process.on(signal, end);
+  });
   try {
     const result = await write(partial);
     await flush(partial);
@@ -45,7 +44,7 @@ export async function writeBeside<T>(file: string, write: (partial: string) => P
       ? unwritable(file, `${systemReason(error)}; name a path that this user can write to`, error)
       : error;
   } finally {
-    for (const signal of signals) process.off(signal, end);
+    stopListening();
     remove();
   }
 }

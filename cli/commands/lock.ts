@@ -13,14 +13,13 @@ import { ProcessTree } from "../lock/process-tree.ts";
 import { lockKey } from "../lock/protocol.ts";
 import { releaseLock, takeLock } from "../lock/take-lock.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
+import { onStopSignals } from "../stop-signals.ts";
 
 interface LockOptions extends RemoteOptions {
   readonly limit: string;
   readonly timeout?: string;
   readonly name?: string;
 }
-
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 export async function lock(path: string, words: readonly string[], options: LockOptions): Promise<void> {
   const { timeout, name = `heddle lock ${path}` } = options;
@@ -31,7 +30,7 @@ export async function lock(path: string, words: readonly string[], options: Lock
   const prefix = path.replace(/^\/+|\/+$/g, "");
   const key = lockKey(prefix);
   const stopped = new AbortController();
-  const stopListening = onSignals(() => stopped.abort());
+  const stopListening = onStopSignals(() => stopped.abort());
   let keyLock: KeyLock | undefined;
   try {
     keyLock = await takeLock(connect(options), { prefix, name, limit }, stopped.signal, timeoutMs);
@@ -55,7 +54,7 @@ async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise
   const env = { CONSUL_LOCK_HELD: "true", HEDDLE_LOCK_HELD: "true" };
   const child = startChild(command, { stdio: "inherit", env });
   const tree = new ProcessTree(child.process.pid);
-  const stopListening = onSignals((signal) => {
+  const stopListening = onStopSignals((signal) => {
     tree.refresh();
     // While the command runs, it decides how its children stop.
     if (!child.process.kill(signal)) tree.signal(signal);
@@ -75,14 +74,6 @@ async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise
   } finally {
     stopListening();
   }
-}
-
-/** Returns a function that unsubscribes. */
-function onSignals(listener: (signal: NodeJS.Signals) => void): () => void {
-  for (const signal of signals) process.on(signal, listener);
-  return () => {
-    for (const signal of signals) process.off(signal, listener);
-  };
 }
 
 /** @throws CLI_USAGE */

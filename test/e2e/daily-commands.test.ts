@@ -200,6 +200,17 @@ test("a lock lets one command run at a time, and passes on its status", async ()
   expect(heddle("kv", "ls", "locks/").stdout).toBe("");
 });
 
+test.each(["SIGQUIT", "SIGUSR2", "SIGALRM"] as const)(
+  "a lock passes %s on to its command",
+  async (signal) => {
+    const line = `trap 'exit 9' ${signal.slice(3)}; echo held > ${inDirectory(signal)}; sleep 60 & wait`;
+    const holder = host.start(wrapper("lock", `locks/${signal}`, "sh", "-c", line));
+    await waitFor("the lock", () => contentOf(signal) === "held\n" || undefined);
+    holder.kill(signal);
+    expect(await holder.ended).toBe(9);
+  },
+);
+
 test("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
   const hold = (name: string) => {
     const file = inDirectory(name);

@@ -64,7 +64,12 @@ export function* parseYaml(yaml: typeof Yaml, raw: string, options: YamlOptions)
   const checker = new TreeChecker(yaml, fail);
   for (const tree of composed(composer, boundedSyntax(yaml, text, lines, fail, splitAdvice))) {
     const error = tree.errors.find(({ code }) => !tolerated.includes(code));
-    if (error) throw fail(error.pos[0], error.message);
+    if (error) {
+      const tab = tabAround(text, error.pos[0]);
+      throw tab === undefined
+        ? fail(error.pos[0], error.message)
+        : fail(tab, "the indentation has a tab; use only spaces");
+    }
     const targets = checker.check(tree, options.mayRepeatKeys?.(tree) ?? false);
     const values = new YamlValues(yaml, { text, root: tree.contents, targets, fail });
     yield {
@@ -74,6 +79,15 @@ export function* parseYaml(yaml: typeof Yaml, raw: string, options: YamlOptions)
       value: (roleOf = () => "unchecked") => values.value(roleOf),
     };
   }
+}
+
+/** Returns the offset of a tab in the indentation of an error's line or of the next one, which the library reports as other mistakes. */
+function tabAround(text: string, offset: number): number | undefined {
+  const start = text.lastIndexOf("\n", offset - 1) + 1;
+  const found = /^(?:.*\n(?:[ \t]*(?:#.*)?\n)*)?? *\t(?![ \t]*(?:#|\n|$))/.exec(
+    text.slice(start, start + 4096),
+  );
+  return found ? start + found[0].length - 1 : undefined;
 }
 
 /** The library creates an `Error` per mistake and goes on. With stack traces, a text full of mistakes takes a gigabyte. */

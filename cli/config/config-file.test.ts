@@ -88,6 +88,8 @@ describe("a mistake is reported with its line and cause", () => {
     ["quite-something-else: x\n", 1, "see `heddle up --help`"],
     ["config: x\n", 1, 'unknown option "config"'],
     ["zone: a\n\nzone: b\n", 3, "Map keys must be unique"],
+    ["zone: a\n \thttp: b\n", 2, "the indentation has a tab"],
+    ["limits:\n  dns-udp-size: 1232\n\n    \tdns-rate: 5\n", 4, "the indentation has a tab"],
     ["zone:\n", 1, "zone has no value"],
     ["http = 127.0.0.1:8500\n", 1, "expected lines such as"],
     ["zone: [a, b]\n", 1, "expected one value"],

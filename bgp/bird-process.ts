@@ -8,7 +8,8 @@ import { join } from "node:path";
 import { type Clock, waitAtMost } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { replaceFile } from "../base/files/index.ts";
-import { argumentsOf, sendSignal } from "../base/process/index.ts";
+import { sendSignal } from "../base/process/index.ts";
+import { birdPid } from "./bird-pid.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
 
@@ -141,16 +142,6 @@ export class BirdProcess {
   /** The last step of a removal, because `wasStarted` tells the next agent that learned routes may remain. */
   deleteFiles(): void {
     for (const path of this.files) rmSync(path, { force: true });
-  }
-}
-
-/** Returns the process id of the BIRD whose files are in the directory; undefined if it does not run. */
-export function birdPid(directory: string): number | undefined {
-  try {
-    const pid = Number(readFileSync(join(directory, "bird.pid"), "utf8"));
-    return argumentsOf(pid).includes(join(directory, "bird.ctl")) ? pid : undefined;
-  } catch {
-    return undefined;
   }
 }
 

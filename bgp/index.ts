@@ -3,7 +3,8 @@
  * which announces the node's blocks and writes learned routes to the kernel.
  */
 
-export { BirdProcess, birdPid } from "./bird-process.ts";
+export { birdPid } from "./bird-pid.ts";
+export { BirdProcess } from "./bird-process.ts";
 export type { SpeakerDesired } from "./configuration.ts";
 export { DeferredSpeaker } from "./deferred-speaker.ts";
 export type { IgnoredRoute } from "./ignored-routes.ts";

@@ -17,6 +17,7 @@ const lazy = [
   "api/consul/routes/",
   "api/create-api.ts",
   "api/http/pem-files.ts",
+  "bgp/bird-process.ts",
   "bgp/configuration.ts",
   "bgp/speaker.ts",
   "control/federation/exporter/exported-catalog.ts",

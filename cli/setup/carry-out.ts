@@ -77,7 +77,12 @@ export async function carryOut(own: Setup, options: SetupOptions): Promise<void>
     if (change.kind === "docker-restart") leftStep = await restartLeftNow();
     if (change.kind !== "docker-restart" || !leftStep) await make(change, setup);
   }
-  const status = await whenReady(machine, Math.max(connectMaxMs, setup.connectMs?.() ?? 0));
+  const hasRestartedDocker = !leftStep && changes.some(({ kind }) => kind === "docker-restart");
+  const status = await whenReady(
+    machine,
+    Math.max(connectMaxMs, setup.connectMs?.() ?? 0),
+    hasRestartedDocker,
+  );
   const { fields, text } = await setup.conclude(status);
   const doctor = await examine(machine);
   const result = { ...plan, notes: notesNow(), node: status.node, ...fields, doctor };
@@ -147,7 +152,11 @@ export function causeIn(stderr: string): string {
 }
 
 /** @throws CLI_SETUP_FAILED if the agent reaches no server */
-async function whenReady({ runDir, certified }: Machine, connectMs: number): Promise<ProcessStatus> {
+async function whenReady(
+  { runDir, certified }: Machine,
+  connectMs: number,
+  needsDocker: boolean,
+): Promise<ProcessStatus> {
   const startMs = performance.now();
   let connectedMs: number | undefined;
   for (;;) {
@@ -156,7 +165,8 @@ async function whenReady({ runDir, certified }: Machine, connectMs: number): Pro
     if (status && awaitsRecovery(status)) return status;
     if (status && isConnected(status)) {
       connectedMs ??= nowMs;
-      if (!notReady(status.components) || nowMs - connectedMs > settleMaxMs) return status;
+      const isSettled = !notReady(status.components) && (!needsDocker || followsDocker(status));
+      if (isSettled || nowMs - connectedMs > settleMaxMs) return status;
     } else if (nowMs - startMs > connectMs) {
       const why =
         status?.components.find(({ name }) => name === "server")?.summary ?? "the agent does not respond";
@@ -170,6 +180,10 @@ async function whenReady({ runDir, certified }: Machine, connectMs: number): Pro
     }
     await sleep(pollMs);
   }
+}
+
+function followsDocker({ components }: ProcessStatus): boolean {
+  return components.some(({ name, details }) => name === "docker" && details?.["engine"] === "connected");
 }
 
 /** Returns the name that the agent will give this node. @throws CLI_USAGE */

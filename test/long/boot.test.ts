@@ -233,6 +233,20 @@ describe("one host with heddle.service", () => {
     await expectPage();
   });
 
+  test("a stopped Docker stays stopped behind its socket, and the agent follows its next start", async () => {
+    showLogsOnFailure(host);
+    const docker = () => component(host, "docker");
+    await expect.poll(() => docker()?.state, commandPoll).toBe("ok");
+    host.sh("systemctl stop docker");
+    await expect.poll(() => docker()?.summary, commandPoll).toContain("it is stopped");
+    host.sh("systemctl restart heddle; heddle doctor || true; heddle down --purge --dry-run");
+    const states = ["docker.socket", "docker"].map((unit) => host.property(unit, "ActiveState"));
+    expect(states).toEqual(["active", "inactive"]);
+    host.sh("systemctl start docker");
+    await expectPage();
+    await expect.poll(() => docker()?.summary, commandPoll).toContain("1 container");
+  });
+
   test("it is back when Docker has given up before the agent starts", async () => {
     showLogsOnFailure(host);
     host.sh("systemctl disable heddle");

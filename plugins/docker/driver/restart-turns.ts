@@ -5,7 +5,7 @@
  *
  * The first container that releases an address has the turn, and later ones wait. If it comes back, the next one has the
  * turn. If it stays stopped, the containers are being stopped and not restarted, so all of them continue. They also do while the
- * engine is silent: it is then shutting down, and systemd's `docker.socket` accepts the requests in its place.
+ * engine is silent: it is then shutting down.
  *
  * Cost: a ping and two inspections per turn. A stop takes up to `restartGapMs` longer if another container has just stopped.
  */

@@ -1,7 +1,7 @@
 /**
  * A client for the few required calls of the Docker Engine API (docs.docker.com/reference/api/engine), over the
  * unix socket of Docker or podman. Paths contain the API version that both sides support (api-version.ts).
- * Replies are limited in size and time, the event stream in the length of a line.
+ * Replies are limited in size and time, the event stream in the length of a line. No request starts an engine that is stopped.
  */
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
@@ -12,6 +12,7 @@ import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
 import { type ListedContainer, parseListedContainer } from "./listed-container.ts";
 import { type EngineNetwork, parseNetwork } from "./network.ts";
+import { watchActivation } from "./socket-activation.ts";
 
 /** The version of Docker 29. All fields that this client reads exist since 1.24. */
 const newestKnown = [1, 52] as const;
@@ -77,6 +78,7 @@ export class EngineClient {
   readonly #clock: Clock;
   readonly #limits: EngineLimits;
   readonly #agent: Agent;
+  readonly #wouldStartEngine: () => boolean;
   /** From the last connection, because the engine may return as another release. */
   #api: Promise<EngineApi> | undefined;
 
@@ -85,6 +87,7 @@ export class EngineClient {
     this.#clock = clock;
     this.#limits = { ...engineLimits, ...limits };
     this.#agent = new Agent({ keepAlive: true, maxSockets: this.#limits.requestsMax });
+    this.#wouldStartEngine = watchActivation(socketPath);
   }
 
   /** The engine's id, which persists with its data directory. @throws DOCKER_ENGINE_* */
@@ -335,6 +338,11 @@ export class EngineClient {
     kind: RequestKind,
     body?: object,
   ): Promise<IncomingMessage> {
+    // It fails in a later tick, like a connection, so that `#api` does not keep the failure.
+    if (this.#wouldStartEngine())
+      return Promise.resolve().then(() =>
+        Promise.reject(this.#unreachable(path, new Error("it is stopped"))),
+      );
     return new Promise((resolve, reject) => {
       const timeout = new AbortController();
       const signal = AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]);

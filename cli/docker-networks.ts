@@ -1,5 +1,6 @@
 /** The wait of a command that has changed which networks the agents keep in Docker, so that `docker run` may follow at once. */
 import type { BarrierResult, FabricStatus } from "../api/index.ts";
+import { cidrOverlaps, parseCidr } from "../base/addr/index.ts";
 import { printable } from "../base/files/index.ts";
 import { describeProblem, type ProblemCode } from "../base/problems/index.ts";
 import { someOf } from "../base/text/index.ts";
@@ -17,9 +18,30 @@ const causes: readonly ProblemCode[] = [
   "docker-plugin-missing",
 ];
 
+/** Docker's `default-address-pools`, unless its daemon.json names others. */
+const poolsOfDocker = [
+  "172.17.0.0/16",
+  "172.18.0.0/15",
+  "172.20.0.0/14",
+  "172.24.0.0/13",
+  "192.168.0.0/16",
+].map(parseCidr);
+
+/** Docker avoids only the ranges of its own bridges and of the host's interfaces. */
+export function warnOfDockersPools(pools: readonly string[]): void {
+  for (const pool of pools)
+    if (poolsOfDocker.some((own) => cidrOverlaps(own, parseCidr(pool))))
+      warn(
+        `Docker may give ${pool} to a new bridge, which would cut that host off from the network; to prevent that, set \`default-address-pools\` in daemon.json on each host`,
+      );
+}
+
+function warn(line: string): void {
+  process.stderr.write(`heddle: ${printable(line)}\n`);
+}
+
 /** The change is stored already, so this only warns: of nodes that lag, and of those whose Docker lacks a network. */
 export async function awaitDockerNetworks(options: RemoteOptions): Promise<void> {
-  const warn = (line: string) => process.stderr.write(`heddle: ${printable(line)}\n`);
   const client = connect({ ...options, timeoutMs: 2000 * waitSeconds });
   const result = await client
     .json<BarrierResult>("GET", `/v1/heddle/wait?timeout=${waitSeconds}s`)

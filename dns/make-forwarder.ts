@@ -1,19 +1,70 @@
-/** Creates the forwarder from the options: default servers, servers of individual zones, and limits. */
+/** Creates the forwarders from the options: default servers, servers of individual zones, and limits. */
 
 import { randomInt } from "node:crypto";
-import { isIp, parseIp } from "../base/addr/index.ts";
+import { type Ip, isIp, parseIp } from "../base/addr/index.ts";
 import type { NameServer } from "./client/exchange.ts";
 import { ownerOf } from "./client-shares.ts";
-import { UpstreamForwarder } from "./forward/forwarder.ts";
+import { type ForwarderStats, UpstreamForwarder } from "./forward/forwarder.ts";
 import { isOnHost } from "./forward/loop-check.ts";
 import type { StubSource } from "./forward/upstream-set.ts";
 import { domainOf } from "./naming/naming-scheme.ts";
-import type { SettledOptions } from "./options.ts";
+import type { ForwardOptions, SettledOptions } from "./options.ts";
 import { upstreamServers } from "./upstreams.ts";
 import { lowerName, nameLabels } from "./wire/name.ts";
 
-/** @param isSelf returns true for an address that this server listens on, to avoid forwarding to itself */
-export function makeForwarder(
+/** The forwarder of most clients, and one with a cache of its own for the clients that have other servers. */
+export class Forwarders {
+  readonly #make: (servers: readonly NameServer[] | undefined) => UpstreamForwarder;
+  readonly #serversOf: ForwardOptions["serversOf"];
+  readonly #usual: UpstreamForwarder;
+  #other: { readonly key: string; readonly forwarder: UpstreamForwarder } | undefined;
+
+  /** @param isSelf returns true for an address that this server listens on, to avoid forwarding to itself */
+  constructor(
+    options: SettledOptions,
+    forward: NonNullable<SettledOptions["forward"]>,
+    isSelf: (server: NameServer) => boolean,
+    stubs?: StubSource,
+  ) {
+    this.#make = (servers) =>
+      makeForwarder(options, { ...forward, ...(servers && { servers }) }, isSelf, stubs);
+    this.#serversOf = forward.serversOf;
+    this.#usual = this.#make(undefined);
+  }
+
+  of(client?: Ip): UpstreamForwarder {
+    const servers = client && this.#serversOf?.(client);
+    if (!servers) return this.#usual;
+    const key = servers.map(({ address }) => address).join();
+    if (this.#other?.key !== key) {
+      this.#other?.forwarder.close();
+      this.#other = { key, forwarder: this.#make(servers) };
+    }
+    return this.#other.forwarder;
+  }
+
+  stats(): ForwarderStats {
+    const [usual, other] = [this.#usual.stats(), this.#other?.forwarder.stats()];
+    if (!other) return usual;
+    const counters = ["asked", "cacheHits", "stale", "failed", "inflight", "cached"] as const;
+    const failing = [...(usual.failing ?? []), ...(other.failing ?? [])];
+    return {
+      ...usual,
+      ...Object.fromEntries(counters.map((name) => [name, usual[name] + other[name]])),
+      upstreams: [
+        ...new Map([...other.upstreams, ...usual.upstreams].map((each) => [each.server, each])).values(),
+      ],
+      ...(failing.length > 0 && { failing }),
+    };
+  }
+
+  close(): void {
+    this.#usual.close();
+    this.#other?.forwarder.close();
+  }
+}
+
+function makeForwarder(
   options: SettledOptions,
   forward: NonNullable<SettledOptions["forward"]>,
   isSelf: (server: NameServer) => boolean,

@@ -24,6 +24,8 @@ import { sipKeyBytes } from "./serve/siphash.ts";
 export interface ForwardOptions {
   /** Servers to ask, best first. Default: the name servers in `resolvConf`, except this server itself. */
   readonly servers?: readonly NameServer[];
+  /** Returns the servers that some clients have in place of `servers`. All such clients share one list. */
+  readonly serversOf?: (client: Ip) => readonly NameServer[] | undefined;
   /**
    * Servers for individual zones; the longest zone that contains a name applies. Zones are in lower case, without the
    * final dot.
@@ -124,7 +126,7 @@ const uplinkConfsDefault = [
   "/run/NetworkManager/no-stub-resolv.conf",
 ] as const;
 
-type WithoutDefault = "servers" | "ca" | "guard";
+type WithoutDefault = "servers" | "serversOf" | "ca" | "guard";
 
 export interface SettledOptions {
   readonly listen: readonly Endpoint[];

@@ -16,12 +16,11 @@ import type { ExplainQuestion, Explanation } from "./explain/explanation.ts";
 import { FailureLog } from "./failure-log.ts";
 import { ResponseCache } from "./fast/response-cache.ts";
 import { WorkerUdpListener } from "./fast/worker-listener.ts";
-import type { UpstreamForwarder } from "./forward/forwarder.ts";
 import { Certificate } from "./listen/certificate.ts";
 import type { Endpoint } from "./listen/endpoint.ts";
 import { TcpListener } from "./listen/tcp.ts";
 import { UdpListener } from "./listen/udp.ts";
-import { makeForwarder } from "./make-forwarder.ts";
+import { Forwarders } from "./make-forwarder.ts";
 import { type DnsServerOptions, type SettledOptions, settleOptions } from "./options.ts";
 import type { ResolverOptions } from "./resolver/resolver.ts";
 import { Resolvers } from "./resolver/resolvers.ts";
@@ -67,7 +66,7 @@ export function dnsServer(options: DnsServerOptions): DnsServer {
 class Server implements DnsServer {
   readonly #options: SettledOptions;
   readonly #counters = new Counters();
-  readonly #forwarder: UpstreamForwarder | undefined;
+  readonly #forwarders: Forwarders | undefined;
   readonly #stubs: StubZones | undefined;
   readonly #resolvers: Resolvers;
   readonly #exchange: Exchange;
@@ -85,9 +84,9 @@ class Server implements DnsServer {
   constructor(options: SettledOptions) {
     this.#options = options;
     this.#stubs = this.#makeStubs(options);
-    this.#forwarder =
+    this.#forwarders =
       options.forward &&
-      makeForwarder(
+      new Forwarders(
         options,
         options.forward,
         ({ address, port }) => this.#endpoints.some((own) => own.address === address && own.port === port),
@@ -104,7 +103,7 @@ class Server implements DnsServer {
     this.#admission = new RateAdmission(this.#rate(), randomInt(0x7fffffff), clock, this.#exempt);
     this.#cache = new ResponseCache(this.#bounds(), options.random, { cookies, admission: this.#admission });
     this.#exchangeOptions = {
-      forwarder: this.#forwarder,
+      forwarderOf: (client) => this.#forwarders?.of(client),
       mayForward: options.forward?.allowed ?? (() => false),
       guard: options.forward?.guard,
       facts: { recursionAvailable: options.forward !== undefined, udpBytesMax: limits.udpBytesMax },
@@ -164,7 +163,7 @@ class Server implements DnsServer {
     const stopped = Promise.all(listeners.map((listener) => listener.stop()));
     // The queries in progress still need the forwarder.
     if (socketKeeper()) await waitAtMost(this.#options.clock, drainMs, stopped);
-    this.#forwarder?.close();
+    this.#forwarders?.close();
     await stopped;
   }
 
@@ -224,7 +223,7 @@ class Server implements DnsServer {
       replies: this.#counters.replies(),
       tcpConnections: this.#tcp.reduce((sum, listener) => sum + listener.connections, 0),
       readyEntries: this.#cache.size,
-      forward: this.#forwarder?.stats() ?? none,
+      forward: this.#forwarders?.stats() ?? none,
     };
   }
 

@@ -16,7 +16,7 @@ import {
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
-import { awaitDockerNetworks } from "../docker-networks.ts";
+import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -51,6 +51,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const warnings = options.http === undefined ? poolWarnings(options.pool ?? []) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  if (network.docker) warnOfDockersPools(network.pools.map(({ cidr }) => cidr));
   if (network.docker) await awaitDockerNetworks(options);
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
@@ -112,6 +113,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     process.stderr.write(
       `heddle: ${printable(name)} has IPv6, unlike a default network of Docker; let its servers listen on :: too, because clients such as HAProxy try only the first address of a name\n`,
     );
+  if (network.docker) warnOfDockersPools(docker ? network.pools.map(({ cidr }) => cidr) : fresh);
   if (docker !== undefined || (network.docker && fresh.length > 0)) await awaitDockerNetworks(options);
   const changed = [
     ...(pools.length > 0 ? [showPools(network)] : []),

@@ -9,7 +9,7 @@ import { count, formatNumber, parseQuantity, shellWord, someOf } from "../../bas
 import { poolWarnings } from "../../daemon/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
 import { connect } from "../connection.ts";
-import { awaitDockerNetworks } from "../docker-networks.ts";
+import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -49,6 +49,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     ...(adopt && { adopt }),
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  if (docker) warnOfDockersPools(tenant.networks.flatMap(({ pools }) => pools));
   if (docker) await awaitDockerNetworks(options);
   print(options, tenant, () => instructions(tenant, docker));
 }

@@ -51,7 +51,10 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const exchange = new Exchange({
     ...parts.exchange,
     resolvers,
-    forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards, upstreamRcodes),
+    forwarderOf(client) {
+      const forwarder = parts.exchange.forwarderOf(client);
+      return forwarder && watched(forwarder, clock, forwards, upstreamRcodes);
+    },
     guard: parts.exchange.guard && dryRun(parts.exchange.guard, verdicts),
     cache: { mark: () => 0, offer: () => undefined },
     onReply: () => undefined,

@@ -101,7 +101,7 @@ function setUp(random: () => number, required = false, staleSinceMs?: number) {
   const exchange = (cache: Pick<ResponseCache, "mark" | "offer">) =>
     new Exchange({
       resolvers,
-      forwarder: undefined,
+      forwarderOf: () => undefined,
       mayForward: () => false,
       facts,
       cookies,

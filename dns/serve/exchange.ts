@@ -83,7 +83,8 @@ export interface AnswerStore {
 
 export interface ExchangeOptions {
   readonly resolvers: Resolvers;
-  readonly forwarder: Forwarder | undefined;
+  /** Without a client, it returns the one for most clients. */
+  readonly forwarderOf: (client?: Ip) => Forwarder | undefined;
   readonly mayForward: (client: Ip) => boolean;
   readonly guard?: LookupGuard | undefined;
   readonly facts: ReplyFacts;
@@ -204,11 +205,11 @@ export class Exchange {
 
   async #answer(request: ParsedQuery, question: Question): Promise<Reply> {
     const { query, client, options } = request;
-    const { resolvers, facts, cache, forwarder } = this.#options;
+    const { resolvers, facts, cache, forwarderOf } = this.#options;
     const mark = cache.mark();
     const subnet = clientSubnetOf(query.edns);
     if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
-    if (await forwarder?.claims(question.name)) return this.#forward(request, question);
+    if (await forwarderOf()?.claims(question.name)) return this.#forward(request, question);
     const resolver = await resolvers.of(client.ip);
     const resolution = await resolver.resolve(question, client.ip, subnet?.subnet);
     if (!resolution) {
@@ -248,7 +249,8 @@ export class Exchange {
     message: Message,
     name: string,
   ): Promise<Reply> {
-    const { forwarder, mayForward } = this.#options;
+    const { forwarderOf, mayForward } = this.#options;
+    const forwarder = forwarderOf(client.ip);
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) return { message };
     const onAnswer = await this.#beginLookup(client, name);
     if (!onAnswer) return { message };
@@ -263,7 +265,8 @@ export class Exchange {
 
   async #forward(request: ParsedQuery, question: Question): Promise<Reply> {
     const { query, client } = request;
-    const { forwarder, mayForward } = this.#options;
+    const { forwarderOf, mayForward } = this.#options;
+    const forwarder = forwarderOf(client.ip);
     const returned = forwarder?.returned(query);
     // Only this server asks for such a name, and the name does not exist.
     if (returned === "check") return this.#bare(request, rcodes.NXDOMAIN);

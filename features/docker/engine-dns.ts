@@ -1,6 +1,6 @@
 /** The agent as the name server of a whole Docker Engine: its bridges as clients, and the containers that ask another server. */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
-import { isIp, parseIp } from "../../base/addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { readJson, writeJson } from "../../daemon/agent/index.ts";
 import type { AgentOptions, Teardown } from "../../daemon/process/index.ts";
@@ -30,6 +30,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   let lans = new Map<string, string>();
   let unnamed = new Set<string | undefined>();
   let defaultBridgeId: string | undefined;
+  let dockerBridges: NonNullable<HostUses["dockerBridges"]> = [];
   const ending = new AbortController();
   const learner = new Runner({
     action: "read the names of Docker's bridges",
@@ -45,6 +46,11 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       }
       lans = new Map(networks.flatMap(({ id, lanName }) => (lanName ? [[id, lanName] as const] : [])));
       defaultBridgeId = networks.find(({ isDefaultBridge }) => isDefaultBridge)?.id;
+      dockerBridges = networks.flatMap(({ id, name = id, driver, bridgeName, isDefaultBridge }) =>
+        driver === "bridge" && !isDefaultBridge
+          ? { link: bridgeName ?? `br-${id.slice(0, 12)}`, network: name }
+          : [],
+      );
       unnamed = new Set(
         networks
           .filter(({ composeOptions }) => composeOptions && !composeOptions[networkOption])
@@ -57,11 +63,22 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
     ending.abort();
     return learner.close();
   });
-  /** Absent until the engine is reached, so that a host without Docker pays nothing. */
+  /** Absent until the engine is reached or its containers ask, so that a host without Docker pays nothing. */
   let setting: ReturnType<typeof watchResolver> | undefined;
   const isServing = () => ["heddle", "pending"].includes(setting?.()?.resolver ?? "");
+  const further = () =>
+    (setting?.()?.servers ?? []).filter((each) => each !== gateway4 && isIp(each)).map(parseIp);
   return {
     bridges,
+    guests: {
+      has: (client: Ip) => bridges.has(client),
+      subnets: () => bridges.subnets(),
+      servers() {
+        // At a boot, containers ask before the engine serves its API.
+        setting ??= watchResolver(clock);
+        return isServing() ? further() : [];
+      },
+    },
     isServing,
     /** Returns true for a Docker network of Compose that names no network of the fabric. */
     isUnnamed: (dockerNetwork: string) => unnamed.has(dockerNetwork),
@@ -71,17 +88,18 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       if (id === undefined) setting = watchResolver(clock);
       if (id === undefined || !known.has(id)) learner.request();
     },
-    /** Returns what the host's checks need to know while containers ask Heddle, or will after the engine's restart. */
+    /** Call it after the creation or removal of a network. */
+    noteNetworks: () => learner.request(),
+    /** Returns what the host's checks need to know about the engine. */
     hostUses({ upstream, forwardZones }: Pick<AgentOptions, "upstream" | "forwardZones">): Partial<HostUses> {
-      if (!isServing()) return {};
-      const further = (setting?.()?.servers ?? [])
-        .filter((each) => each !== gateway4 && isIp(each))
-        .map(parseIp);
+      const ofBridges = dockerBridges.length > 0 && { dockerBridges };
+      if (!isServing()) return { ...ofBridges };
       const ofZones = forwardZones.flatMap(({ servers }) => servers.map(({ address }) => address));
       return {
+        ...ofBridges,
         dnsLinks: bridges.list(),
         engineDns: {
-          further,
+          further: further(),
           ofZones,
           ...(upstream && { upstream: upstream.map(({ address }) => address) }),
         },
@@ -99,8 +117,8 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
           ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),
           ...(cutOff ? [{ code: "docker-dns-unreachable" as const, ...cutOff }] : []),
         ]);
-      const further = resolver === "heddle" && furtherServersNote(containers, servers, defaultBridgeId);
-      const summary = [note, further].filter(Boolean).join(". Also, ");
+      const musl = resolver === "heddle" && furtherServersNote(containers, servers, defaultBridgeId);
+      const summary = [note, musl].filter(Boolean).join(". Also, ");
       return summary ? [{ name: "docker dns", state: "ok", summary }] : [];
     },
   };

@@ -31,7 +31,7 @@ export const containersPart = agentPart({
     const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
     const dns = engine && (await openEngineDns(engine, journal, clock, teardown));
     const hostUses = () => dns?.hostUses(options) ?? {};
-    return { value: { labels, dns }, ...(dns && { guests: dns.bridges, hostUses }) };
+    return { value: { labels, dns }, ...(dns && { guests: dns.guests, hostUses }) };
   },
 });
 
@@ -127,7 +127,10 @@ export const registrarPart = agentPart({
         labels,
         names,
         onNames: needed.driver.noteNames,
-        onChange: (change) => changes.notify(change),
+        onChange(change) {
+          if (change === "networks") dns.noteNetworks();
+          changes.notify(change);
+        },
         dns,
         ownDns,
         spansHosts: (network) =>

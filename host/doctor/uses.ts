@@ -74,11 +74,13 @@ export interface HostUses {
   readonly serviceRanges?: readonly Cidr[];
   /** Bridges of a container engine whose containers ask the agent for names. */
   readonly dnsLinks?: readonly { readonly link: string; readonly subnet: Cidr }[];
+  /** The bridges of the networks that users have created in Docker. */
+  readonly dockerBridges?: readonly { readonly link: string; readonly network: string }[];
   /** Present while Heddle is the first name server of a Docker Engine, or will be after its restart. */
   readonly engineDns?: {
     /** The engine's other name servers. */
     readonly further: readonly Ip[];
-    /** The agent's `--upstream`; absent if it follows the host's resolv.conf. */
+    /** The agent's `--upstream`; without it, the agent asks `further` for Docker's containers. */
     readonly upstream?: readonly string[];
     /** The servers in the agent's `--forward`. */
     readonly ofZones: readonly string[];

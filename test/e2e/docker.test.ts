@@ -342,6 +342,20 @@ test("with --docker, the agents keep a network in Docker, and touch none that th
   await expect.poll(() => lab.hosts.map((host) => idOf(host, "shop")), commandPoll).toEqual(["", ""]);
 });
 
+test("the fix for a bridge that Docker has given Heddle's pool removes that bridge", async () => {
+  const { stderr } = h1.tryRun(h1.heddle("network", "create", "low", "--docker", "--pool", "172.19.0.0/16"));
+  expect(stderr).toContain("`default-address-pools`");
+  lab.docker(h2, "network", "create", "--subnet", "172.19.0.0/16", "project");
+  const fixes = () =>
+    componentsOf(h2)
+      .flatMap(({ problems = [] }) => problems)
+      .flatMap(({ code, fix }) => (code === "host-address-range" ? fix : []));
+  await expect.poll(fixes, commandPoll).toEqual([expect.stringContaining("`docker network rm project`")]);
+  lab.docker(h2, "network", "rm", "project");
+  await expect.poll(fixes, commandPoll).toEqual([]);
+  lab.fabric.ask(h1, "network", "rm", "low");
+});
+
 describe("docker network create", () => {
   afterAll(() => lab.clear());
 

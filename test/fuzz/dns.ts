@@ -150,7 +150,7 @@ async function makeServer() {
   const exchange = (cache: ExchangeOptions["cache"]) =>
     new Exchange({
       resolvers,
-      forwarder: undefined,
+      forwarderOf: () => undefined,
       mayForward: () => false,
       facts: { recursionAvailable: true, udpBytesMax },
       cookies,

@@ -69,7 +69,7 @@ test.each(images)("$name: the doctor's fixes give containers the same outside", 
   await expect.poll(() => node.doctor(), commandPoll).toEqual([]);
 });
 
-test("the doctor reports a private name server of Docker that Heddle displaces, and its fix cures that", async () => {
+test("containers keep the names of a private server in Docker's list, also after the doctor's fix for --upstream", async () => {
   const { plain, node } = await openPair(
     (machine) => {
       machine.resolveBy(`nameserver ${nameServers.public}`);
@@ -80,6 +80,9 @@ test("the doctor reports a private name server of Docker that Heddle displaces, 
       machine.installDns();
     },
   );
+  await expectSameViews(() => plain, { Heddle: node }, places, { ofHost });
+  expect(await node.doctor()).toEqual([]);
+  await node.startHeddle("--upstream", nameServers.public);
   await expect.poll(() => node.doctor(), commandPoll).toMatchObject([{ code: "host-engine-dns" }]);
   const found = await node.doctor();
   const [, option = ""] = /`(--upstream [^`]+)`/.exec(found[0]?.cure ?? "") ?? [];

@@ -75,6 +75,8 @@ export interface DnsServiceOptions {
   readonly networks: FabricNetworks;
   /** Returns true for a container that has only internal networks, and therefore gets no outside names. */
   readonly isConfined: (client: Ip) => boolean;
+  /** Returns true for the address of a container that Docker has attached to the fabric. */
+  readonly isOfDocker: (client: Ip) => boolean;
   /** Containers outside of the fabric, which may resolve other names on the containers' listener. */
   readonly guests: GuestClients | undefined;
   /** Returns the location of the clients in a subnet. */
@@ -156,7 +158,14 @@ export class DnsService {
         details: { names: nameCount(), host, containers },
       }),
       // Components of their own, because the node is ready for containers all the same.
-      ...problemRows("upstream dns", upstreamFindings(failing, this.#options.upstream !== undefined)),
+      ...problemRows(
+        "upstream dns",
+        upstreamFindings(
+          failing,
+          this.#options.upstream !== undefined,
+          failing.length > 0 && Boolean(this.#options.guests?.servers().length),
+        ),
+      ),
       ...problemRows(
         "names",
         hidden
@@ -219,10 +228,18 @@ export class DnsService {
         ...(this.#options.guard && { guard: this.#options.guard }),
         zones: forwardZones,
         watch: this.#watch,
-        ...(upstream && { servers: upstream }),
+        ...(upstream
+          ? { servers: upstream }
+          : guests && { serversOf: (client) => this.#serversOfDocker(guests, client) }),
       },
       log: (level, message, details) => log[level](details, `dns: ${message}`),
     });
+  }
+
+  #serversOfDocker(guests: GuestClients, client: Ip): readonly NameServer[] | undefined {
+    const isOfDocker = client === gateway4 || this.#options.isOfDocker(client) || guests.has(client);
+    const servers = isOfDocker ? guests.servers() : [];
+    return servers.length > 0 ? servers.map((address) => ({ address, port: 53 })) : undefined;
   }
 
   /** Opens the host's listener a second time, at another address. @throws DNS_LISTEN */
@@ -277,8 +294,9 @@ export class DnsService {
  *
  * @param all of both listeners, which ask the same servers
  * @param isUpstreamGiven the agent runs with `--upstream`
+ * @param hasDocker Docker's containers have servers of their own
  */
-function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean): Problem[] {
+function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean, hasDocker: boolean): Problem[] {
   const counted = all.filter(({ zones, isMissed }) => isMissed || isUpstreamGiven || !zones.includes(""));
   return [...new Map(counted.map((each) => [`${each.server} ${each.isStub}`, each])).values()].map(
     ({ server, kind, zones, isStub, hasOther }) => {
@@ -290,7 +308,7 @@ function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean): Pr
       const source = isStub
         ? "the keys of its stub zone"
         : isDefault && !isUpstreamGiven
-          ? "/etc/resolv.conf"
+          ? `/etc/resolv.conf${hasDocker ? ', or in "dns" of Docker\'s daemon.json' : ""}`
           : `${option} and restart the agent`;
       return {
         code: "dns-upstream-failing",

@@ -16,6 +16,8 @@ export interface DnsHooks {
 export interface GuestClients {
   has(client: Ip): boolean;
   subnets(): readonly Cidr[];
+  /** Returns the name servers that their engine lists behind Heddle, which its containers would ask without Heddle. */
+  servers(): readonly Ip[];
 }
 
 export interface UnreachableAddresses {

@@ -3,7 +3,7 @@ import { fabricDomains, type Ip } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
-import { containerNetworks } from "../../../plugins/index.ts";
+import { containerNetworks, isDockerOwner } from "../../../plugins/index.ts";
 import { containerServiceName } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import { lostNamesShare } from "../../process/status/shares.ts";
@@ -133,6 +133,10 @@ export const dnsPart = agentPart({
         pools: () => dataplane.view.pools,
         guard,
         guests,
+        isOfDocker(ip) {
+          const lease = dataplane.ipam.leaseAt(ip);
+          return lease !== undefined && isDockerOwner(lease.owner);
+        },
         networks: {
           ...networks,
           isHeld: (tenant, name) =>

@@ -237,7 +237,10 @@ test("a declared network keeps its families, and one for Docker gets IPv6 only o
   const withNetworks = (...networks: object[]) => ({ set: "teams", networks });
   const poolCounts = async () =>
     Object.fromEntries(
-      (await ask(root, "GET", "/v1/heddle/networks")).map(({ name, pools }) => [name, pools.length]),
+      (await ask(root, "GET", "/v1/heddle/networks")).map((each: { name: string; pools: [] }) => [
+        each.name,
+        each.pools.length,
+      ]),
     );
   await applied(root, withNetworks({ name: "old" }));
   const old = { name: "old", docker: true };

@@ -28,7 +28,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
   code: "host-address-range",
   read: (host, { sharedRanges }) =>
     sharedRanges.length === 0 ? [] : usedRanges({ read: (path) => host.read(path) ?? "", env: process.env }),
-  judge: (used, { pools, sharedRanges, sharedNetworks }) => {
+  judge: (used, { pools, sharedRanges, sharedNetworks, dockerBridges }) => {
     const networks = new Set(sharedRanges.map(({ network }) => network));
     return [...networks].flatMap((network): Finding[] => {
       if (network === serviceRangesName) return [serviceRange(sharedRanges, used)];
@@ -36,6 +36,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
       const [first] = shared;
       if (!first) return [];
       if (shared.some(({ use }) => flannelRoute.test(use))) return [flannel(first)];
+      const bridge = dockerBridges?.find(({ link }) => shared.some(({ use }) => use.endsWith(` by ${link}`)));
       const more = shared.length > 1 ? ` and ${shared.length - 1} more` : "";
       const taken = new Set(shared.map(({ pool }) => pool));
       const free = pools
@@ -45,12 +46,17 @@ export const addressRange: Check<readonly UsedRange[]> = {
       return [
         {
           summary: `pool ${first.pool} of network "${network}" overlaps ${first.use}${more}: this host cannot reach containers there`,
-          fix: recreation(network, free, record),
+          fix: bridge ? bridgeRemoval(bridge.network) : recreation(network, free, record),
         },
       ];
     });
   },
 };
+
+/** A bridge is on one host, so it is easier to move than the fabric's network. */
+function bridgeRemoval(dockerNetwork: string): string {
+  return `remove the containers of that bridge, run \`docker network rm ${shellWord(dockerNetwork)}\`, and create it again with another subnet; \`default-address-pools\` in Docker's daemon.json keeps new networks out of the pool`;
+}
 
 /** Returns commands only if they can repeat every setting, because an omitted one may weaken the network. */
 function recreation(name: string, pools: readonly Cidr[], record: NetworkRecord | undefined): string {

@@ -1,19 +1,16 @@
 /**
- * A name server in Docker's own list that containers no longer reach, because Heddle comes first and answers for every name.
- * A public server knows the same names as any other, so only a private one counts.
+ * A name server in Docker's own list that containers no longer reach, because Heddle comes first, and `--upstream` names
+ * other servers. A public server knows the same names as any other, so only a private one counts.
  */
 import { isPublicIp } from "../../../base/addr/index.ts";
 import type { Check } from "../check.ts";
-import { resolvedServersFile, serversIn } from "./name-loop.ts";
 
-export const engineDns: Check<{ readonly ofHost: readonly string[] }> = {
+export const engineDns: Check<object> = {
   name: "docker dns",
   code: "host-engine-dns",
-  read: (host) => ({
-    ofHost: ["/etc/resolv.conf", resolvedServersFile].flatMap((path) => serversIn(host.read(path) ?? "")),
-  }),
-  judge({ ofHost }, { engineDns }) {
-    const { further = [], upstream = ofHost, ofZones = [] } = engineDns ?? {};
+  read: () => ({}),
+  judge(_, { engineDns }) {
+    const { further = [], upstream = further, ofZones = [] } = engineDns ?? {};
     const [first] = further;
     if (first === undefined || isPublicIp(first) || [...upstream, ...ofZones].includes(first)) return [];
     return [

@@ -11,6 +11,9 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with:
+      # Add "ubuntu" once it has passed on main.
+      systems: '["debian"]'
 
   # Each image is built on its own architecture, because an emulator takes too long to compile etcd.
   build:
@@ -32,7 +35,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes rpm
       - run: npm ci
       - run: npm run release -- --tag "$GITHUB_REF_NAME" --arch ${{ matrix.arch }} --part packages --part image
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.arch }}
           path: dist/assets/${{ github.ref_name }}/heddle*
@@ -44,18 +47,26 @@ jobs:
     timeout-minutes: 30
     permissions:
       contents: write
+      packages: write
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: npm ci
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           path: dist/assets/${{ github.ref_name }}
           merge-multiple: true
-      - run: npm run release -- --tag "$GITHUB_REF_NAME" --part tarball --part chart --publish
+      - run: sudo apt-get update && sudo apt-get install --yes rpm
+      - name: Sign, push and publish
+        run: |
+          [ -z "$SIGNING_KEY" ] || gpg --batch --import <<<"$SIGNING_KEY"
+          key=$(gpg --list-secret-keys --with-colons | awk -F: '$1 == "fpr" { print $10; exit }')
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          npm run release -- --tag "$GITHUB_REF_NAME" --part tarball --part chart --sign="$key" --image "ghcr.io/$GITHUB_REPOSITORY" --publish
         env:
           GH_TOKEN: ${{ github.token }}
+          SIGNING_KEY: ${{ secrets.RPM_SIGNING_KEY }}
 
   manual:
     needs: publish
@@ -73,13 +84,13 @@ jobs:
         with:
           persist-credentials: false
       - id: pages
-        uses: actions/configure-pages@v5
+        uses: actions/configure-pages@v6
       - run: npm ci
       - run: npm run site -- --base "$BASE"
         env:
           BASE: ${{ steps.pages.outputs.base_path }}
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: dist/site
       - id: deployment
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

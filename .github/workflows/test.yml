@@ -6,6 +6,10 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      systems:
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -16,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        system: [debian, ubuntu]
+        system: ${{ fromJSON(inputs.systems || '["debian", "ubuntu"]') }}
         tier: [check, quick, landing, share1, share2, share3, share4, share5, share6, share7, share8]
     runs-on: ubuntu-24.04
     # GitHub has no runner with Debian. The tests create namespaces and mount overlays, which cannot be written to another overlay.
@@ -34,12 +38,21 @@ jobs:
       - name: Install the keys of the Debian systems that tests boot
         if: matrix.system == 'ubuntu'
         run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
+      # The tests need Ubuntu's podman, because a static one has no CNI: https://github.com/mgoltzsche/podman-static/issues/112
+      # AppArmor keeps unbound from reading a test's configuration: https://github.com/NLnetLabs/unbound/issues/548
+      - name: Prepare the runner's podman and unbound
+        if: matrix.system == 'ubuntu'
+        run: |
+          sudo rm -f /usr/local/bin/podman
+          dpkg --search /usr/bin/podman || sudo rm -f /usr/bin/podman
+          sudo mkdir -p /etc/apparmor.d/disable
+          sudo ln -sf /etc/apparmor.d/usr.sbin.unbound /etc/apparmor.d/disable/
       - uses: actions/checkout@v5
         with:
           # Tests build the earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: npm ci

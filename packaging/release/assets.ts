@@ -5,6 +5,7 @@ import { versionOf } from "../debian.ts";
 
 export const checksumsFile = "SHA256SUMS";
 export const componentsFile = "heddle.cdx.json";
+export const signingKeyFile = "heddle-signing-key.asc";
 export const tarballOf = (version: string) => `heddle-${version}.tgz`;
 /** Helm would give the chart the name of the tarball. */
 export const chartOf = (version: string) => `heddle-chart-${version}.tgz`;

@@ -13,7 +13,8 @@ import { architectures } from "../architecture.ts";
 import { chosen } from "../chosen.ts";
 import { runTool } from "../run-tool.ts";
 import { checksumsFile, missingAssets, notesOf, tagProblem } from "./assets.ts";
-import { buildPart, type Need, parts, root, run } from "./parts.ts";
+import { buildPart, docker, type Need, parts, root, run } from "./parts.ts";
+import { pushImages, signingNeeds, signPackages } from "./publish.ts";
 
 const usage = `npm run release [-- OPTION…]    build the files of a release, with their checksums
 
@@ -22,6 +23,8 @@ const usage = `npm run release [-- OPTION…]    build the files of a release, w
   --arch NAME     build only for ${architectures.map(({ debian }) => debian).join(" or ")}
   --output DIR    write the files there instead of dist/assets/TAG, or dist/assets/trial-VERSION
   --fast          compress lightly, for a trial
+  --sign KEY      sign the folder's RPM packages with this key of gpg
+  --image NAME    the repository of the image, such as ghcr.io/OWNER/heddle; the chart names it, and --publish pushes there
   --publish       create the release of the tag on GitHub, if the folder then has all its files
 `;
 
@@ -35,12 +38,19 @@ function main(): void {
       arch: { type: "string", multiple: true, default: architectures.map(({ debian }) => debian) },
       output: { type: "string" },
       fast: { type: "boolean", default: false },
+      sign: { type: "string" },
+      image: { type: "string" },
       publish: { type: "boolean", default: false },
       help: { type: "boolean", short: "h" },
     },
   });
   if (values.help) return void process.stdout.write(usage);
   const { tag, fast, publish } = values;
+  // A workflow passes an empty key if the repository has none, and its owner's name in any case.
+  const key = values.sign || undefined;
+  const repository = values.image?.toLowerCase();
+  if (repository !== undefined && !/^[a-z\d][a-z\d.:-]*(\/[a-z\d][\w.-]*)+$/.test(repository))
+    throw new Error("read --image: expected a registry and a path without a tag, such as ghcr.io/OWNER/heddle");
   const { version } = manifest;
   const selected = chosen("part", values.part, parts, ({ name }) => name);
   const targets = chosen("arch", values.arch, architectures, ({ debian }) => debian);
@@ -49,14 +59,15 @@ function main(): void {
   if (tag !== undefined && fast)
     throw new Error("read --fast: this option is for trials; remove it or --tag");
   if (tag !== undefined) checkTag(tag, changelog);
-  checkNeeds([...selected.flatMap(({ needs }) => needs), ...(publish ? [github] : [])]);
+  checkNeeds([...selected.flatMap(({ needs }) => needs), ...(key ? signingNeeds(key) : []), ...(publish ? [github] : []), ...(publish && repository ? [docker] : [])]);
 
   const output = resolve(values.output ?? join(root, "dist/assets", tag ?? `trial-${version}`));
   mkdirSync(output, { recursive: true });
   for (const part of selected) {
     process.stderr.write(`${Math.round(process.uptime())} s: building the ${part.name}\n`);
-    buildPart(part, output, { version, targets, fast });
+    buildPart(part, output, { version, targets, fast, repository });
   }
+  if (key) signPackages(output, key);
   const names = writeChecksums(output);
   const files = [...names, checksumsFile].map((name) => join(output, name));
   process.stdout.write(files.map((file) => `${file}\n`).join(""));
@@ -64,6 +75,7 @@ function main(): void {
   if (missing && publish) throw new Error(`publish ${tag}: ${output} lacks ${missing}; build these first`);
   if (missing) process.stderr.write(`A whole release also has ${missing}.\n`);
   if (tag === undefined || !publish) return;
+  if (repository) pushImages(output, version, repository);
   const notes = `${output}.md`;
   writeFileSync(notes, notesOf(changelog, version) ?? "");
   run(

@@ -1,6 +1,6 @@
 /** The parts of a release. Each writes its files into the output folder, and names the programs that it runs. */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Architecture } from "../architecture.ts";
 import { chartOf, componentsFile, imageOf } from "./assets.ts";
@@ -12,10 +12,14 @@ export interface Build {
   readonly targets: readonly Architecture[];
   /** Uses light compression. */
   readonly fast: boolean;
+  /** The repository of the image, which the chart then names. */
+  readonly repository: string | undefined;
 }
 
 /** A command that succeeds if a program is usable, and the advice otherwise. */
 export type Need = readonly [probe: readonly string[], advice: string];
+
+export const docker: Need = [["docker", "version"], "install and start Docker"];
 
 interface Part {
   readonly name: string;
@@ -49,14 +53,19 @@ export const parts: readonly Part[] = [
   {
     name: "chart",
     needs: [[["helm", "version"], "install Helm"]],
-    write(folder, { version }) {
-      run("helm", "package", "examples/kubernetes/chart", `--destination=${folder}`);
+    write(folder, { version, repository = "heddle" }) {
+      const chart = join(folder, "chart");
+      cpSync(join(root, "examples/kubernetes/chart"), chart, { recursive: true });
+      const values = join(chart, "values.yaml");
+      writeFileSync(values, readFileSync(values, "utf8").replace("repository: heddle", `repository: ${repository}`));
+      run("helm", "package", chart, `--destination=${folder}`);
+      rmSync(chart, { recursive: true });
       renameSync(join(folder, `heddle-${version}.tgz`), join(folder, chartOf(version)));
     },
   },
   {
     name: "image",
-    needs: [[["docker", "version"], "install and start Docker"]],
+    needs: [docker],
     write(folder, { version, targets, fast }) {
       const image = `heddle:${version}`;
       // The variables of docker-compose.yml name other base images.

@@ -122,6 +122,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("default-jre-headless", "java", "resolves names as Hadoop does"),
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
+    need("gpg", "gpg", "signs those packages"),
+    need("gpg-agent", "gpg-agent", "keeps the key for that"),
     ...jobs,
     need("systemd", "systemd-analyze", "checks units"),
     need("man-db", "man", "reads the manual page"),

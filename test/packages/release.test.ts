@@ -1,5 +1,5 @@
 /**
- * `npm run release` in a tagged copy of the project, and the workflows that call it. A script stands in for GitHub's command line.
+ * `npm run release` in a tagged copy of the project, and the workflows that call it. Scripts stand in for GitHub's command line and for Docker's.
  * The packages have tests of their own, and test/long/compose.test.ts builds the image.
  */
 import {
@@ -30,6 +30,8 @@ const folder = mkdtempSync(join(tmpdir(), "heddle-release-"));
 const copy = join(folder, "heddle");
 const output = join(copy, "dist/assets", tag);
 const published = join(folder, "published");
+const pushed = join(folder, "pushed");
+const gnupg = { GNUPGHOME: join(folder, "gnupg") };
 
 const git = (...args: string[]) =>
   run(["git", "-C", copy, "-c", "user.name=test", "-c", "user.email=test@localhost", ...args]);
@@ -38,6 +40,7 @@ const release = (...args: string[]) =>
     env: {
       PATH: `${folder}/bin:${dirname(process.execPath)}:${process.env["PATH"]}`,
       npm_config_ignore_scripts: "true",
+      ...gnupg,
     },
     timeoutMs: 200_000,
   });
@@ -109,11 +112,35 @@ test("a release is published only when it is whole, with its checksums and its p
   );
   expect(brought).toHaveLength(10);
   for (const pattern of brought) writeFileSync(join(output, pattern.replace("*", "1")), pattern);
-  expect(release("--tag", tag, "--part", "chart", "--publish").status).toBe(0);
+  writeFileSync(join(folder, "bin/docker"), `#!/bin/sh\necho "$@" >>${pushed}\n`, { mode: 0o755 });
+  const image = ["--image", "registry.example/Team/heddle"];
+  expect(release("--tag", tag, "--part", "chart", "--sign=", ...image, "--publish").status).toBe(0);
+  const tagged = `registry.example/team/heddle:${version}`;
+  expect(run([helm, "template", join(output, `heddle-chart-${version}.tgz`)])).toContain(tagged);
+  expect(readFileSync(pushed, "utf8")).toContain(
+    `push ${tagged}-arm64\nbuildx imagetools create --tag=${tagged} ${tagged}-amd64 ${tagged}-arm64\n`,
+  );
   const words = readFileSync(published, "utf8").trim().split("\n");
   expect(words.slice(0, 3)).toEqual(["release", "create", tag]);
   expect(words.filter((word) => word.startsWith(`${output}/`))).toHaveLength(14);
   const notes = words.find((word) => word.startsWith("--notes-file="))?.split("=")[1] ?? "";
   expect(readFileSync(notes, "utf8").trim()).toBe("Something is new.");
   expect(run(["env", "-C", output, "sha256sum", "--check", "SHA256SUMS"]).match(/: OK$/gm)).toHaveLength(13);
+});
+
+test("rpm accepts a signed package with the key that the release has", () => {
+  const signed = join(folder, "signed");
+  const spec = join(folder, "empty.spec");
+  writeFileSync(spec, "Name: heddle\nVersion: 1\nRelease: 1\nSummary: s\nLicense: MIT\n%description\n%files\n");
+  const places = [`_topdir ${folder}/rpm`, `_rpmdir ${signed}`, "_build_name_fmt heddle.rpm"];
+  run(["rpmbuild", "-bb", "--quiet", ...places.map((each) => `--define=${each}`), spec]);
+  mkdirSync(gnupg.GNUPGHOME, { mode: 0o700 });
+  const sign = () => release("--part", "chart", "--sign", "trial", "--output", signed);
+  expect(sign().stderr).toContain("import the secret key of --sign");
+  run(["gpg", "--batch", "--passphrase=", "--quick-generate-key", "trial", "rsa2048"], { env: gnupg });
+  expect(sign().status).toBe(0);
+  const rpmkeys = (...args: string[]) => run(["rpmkeys", `--dbpath=${folder}/rpmdb`, ...args]);
+  rpmkeys("--import", join(signed, "heddle-signing-key.asc"));
+  expect(rpmkeys("--checksig", join(signed, "heddle.rpm"))).toContain("digests signatures OK");
+  expect(run(["env", "-C", signed, "sha256sum", "--check", "SHA256SUMS"])).toContain("heddle.rpm: OK");
 });

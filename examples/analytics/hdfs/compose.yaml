@@ -12,9 +12,14 @@ x-settings: &settings
   HDFS-SITE.XML_dfs.heartbeat.interval: 1
   HDFS-SITE.XML_dfs.namenode.heartbeat.recheck-interval: 5000
 
+# The image's Java 8 aborts if the limit of open files is huge: https://github.com/docker-library/cassandra/pull/195
+x-limits: &limits
+  nofile: 16384
+
 services:
   namenode:
     image: apache/hadoop:3.4.1
+    ulimits: *limits
     command: hdfs namenode
     environment:
       <<: *settings
@@ -24,6 +29,7 @@ services:
     depends_on: [busybox]
   datanode:
     image: apache/hadoop:3.4.1
+    ulimits: *limits
     command: hdfs datanode
     environment: *settings
     # Each replica gets its own volume. `docker compose down` detaches it, so use `stop` to keep the blocks.

@@ -50,7 +50,9 @@ function main(): void {
   const key = values.sign || undefined;
   const repository = values.image?.toLowerCase();
   if (repository !== undefined && !/^[a-z\d][a-z\d.:-]*(\/[a-z\d][\w.-]*)+$/.test(repository))
-    throw new Error("read --image: expected a registry and a path without a tag, such as ghcr.io/OWNER/heddle");
+    throw new Error(
+      "read --image: expected a registry and a path without a tag, such as ghcr.io/OWNER/heddle",
+    );
   const { version } = manifest;
   const selected = chosen("part", values.part, parts, ({ name }) => name);
   const targets = chosen("arch", values.arch, architectures, ({ debian }) => debian);
@@ -59,7 +61,12 @@ function main(): void {
   if (tag !== undefined && fast)
     throw new Error("read --fast: this option is for trials; remove it or --tag");
   if (tag !== undefined) checkTag(tag, changelog);
-  checkNeeds([...selected.flatMap(({ needs }) => needs), ...(key ? signingNeeds(key) : []), ...(publish ? [github] : []), ...(publish && repository ? [docker] : [])]);
+  checkNeeds([
+    ...selected.flatMap(({ needs }) => needs),
+    ...(key ? signingNeeds(key) : []),
+    ...(publish ? [github] : []),
+    ...(publish && repository ? [docker] : []),
+  ]);
 
   const output = resolve(values.output ?? join(root, "dist/assets", tag ?? `trial-${version}`));
   mkdirSync(output, { recursive: true });

@@ -1,6 +1,15 @@
 /** The parts of a release. Each writes its files into the output folder, and names the programs that it runs. */
 import { spawnSync } from "node:child_process";
-import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { Architecture } from "../architecture.ts";
 import { chartOf, componentsFile, imageOf } from "./assets.ts";
@@ -57,7 +66,10 @@ export const parts: readonly Part[] = [
       const chart = join(folder, "chart");
       cpSync(join(root, "examples/kubernetes/chart"), chart, { recursive: true });
       const values = join(chart, "values.yaml");
-      writeFileSync(values, readFileSync(values, "utf8").replace("repository: heddle", `repository: ${repository}`));
+      writeFileSync(
+        values,
+        readFileSync(values, "utf8").replace("repository: heddle", `repository: ${repository}`),
+      );
       run("helm", "package", chart, `--destination=${folder}`);
       rmSync(chart, { recursive: true });
       renameSync(join(folder, `heddle-${version}.tgz`), join(folder, chartOf(version)));

@@ -1,8 +1,8 @@
 /**
- * KV GET at a server over etcd, where the store confirms default reads, beside release 0.2.0 over the same
- * etcd. The servers run on core 0 with etcd, the load on core 1, in turns. CPU time is the server's and etcd's.
+ * KV GET at a server over etcd, where the store confirms default reads. The server runs on core 0 with etcd, and the load
+ * on core 1. CPU time is the server's and etcd's.
  */
-import { cpuSeconds, type Loaded, loaded, withServersOverEtcd } from "./kv-servers.ts";
+import { cpuSeconds, type Loaded, loaded, withServerOverEtcd } from "./kv-servers.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
 const keys = 1000;
@@ -17,31 +17,29 @@ const reads = [
 ] as const;
 
 export function measureKvOverEtcd(): Promise<BenchResult> {
-  return withServersOverEtcd(async (etcd, servers) => {
-    for (const server of servers) await fill(server.port);
+  return withServerOverEtcd(async (etcd, server) => {
+    await fill(server.port);
     const rows: BenchRow[] = [];
     for (const { name, query, connections } of reads) {
-      const figures = { heddle: [] as Loaded[], before: [] as Loaded[] };
+      const figures: Loaded[] = [];
       // The first round warms up.
       for (let round = -1; round < rounds; round++) {
-        for (const server of servers) {
-          const etcdSeconds = cpuSeconds(etcd.process.pid);
-          const figure = await loaded(server, {
-            method: "GET",
-            path: `/v1/kv/{key}${query}`,
-            connections,
-            seconds,
-            keys,
-          });
-          const etcdMicros = ((cpuSeconds(etcd.process.pid) - etcdSeconds) / figure.requests) * 1e6;
-          if (round >= 0) figures[server.name].push({ ...figure, cpuMicros: figure.cpuMicros + etcdMicros });
-        }
+        const etcdSeconds = cpuSeconds(etcd.process.pid);
+        const figure = await loaded(server, {
+          method: "GET",
+          path: `/v1/kv/{key}${query}`,
+          connections,
+          seconds,
+          keys,
+        });
+        const etcdMicros = ((cpuSeconds(etcd.process.pid) - etcdSeconds) / figure.requests) * 1e6;
+        if (round >= 0) figures.push({ ...figure, cpuMicros: figure.cpuMicros + etcdMicros });
       }
       const row = (metric: string, field: keyof Loaded) =>
         benchRow({
           metric: `etcd_${name}_${connections}_${metric}`,
-          heddle: figures.heddle.map((figure) => figure[field]),
-          peers: { before: figures.before.map((figure) => figure[field]) },
+          heddle: figures.map((figure) => figure[field]),
+          peers: {},
         });
       rows.push(row("per_second", "perSecond"), row("cpu_us", "cpuMicros"), row("p50_ms", "p50Ms"));
     }

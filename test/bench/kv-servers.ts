@@ -6,7 +6,6 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Background, runAsync, waitFor } from "../lab/command.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
@@ -34,21 +33,12 @@ export function withAllKvServers<T>(measure: (servers: readonly KvServer[]) => P
   return withServers([startHeddle, startEtcd, ...(consulProgram ? [startConsul] : [])], measure);
 }
 
-/** Starts etcd, and over it a server of this checkout and one of release 0.2.0, each with its own prefix. */
-export function withServersOverEtcd<T>(
-  measure: (etcd: KvServer<string>, servers: readonly KvServer<"heddle" | "before">[]) => Promise<T>,
-): Promise<T> {
-  const over = (name: "heddle" | "before", program: string, port: number) => (directory: string) => {
-    const store = ["--store", "etcd:http://127.0.0.1:2379", "--store-prefix", `${name}/`];
-    const places = ["--run-dir", join(directory, name), "--data-dir", join(directory, name)];
-    const listeners = ["--http", `127.0.0.1:${port}`, "--grpc", `127.0.0.1:${port + 2}`];
-    const process = pinned([program, "server", ...store, ...places, ...listeners, "--json"]);
-    return ready({ name, port, process }, "/v1/status/leader");
-  };
-  const current = over("heddle", join(projectRoot, "cli/heddle"), 8500);
-  const before = over("before", programOf(earlierRelease("0.2.0")), 8600);
-  return withServers<"etcd" | "heddle" | "before", T>([startEtcd, current, before], ([etcd, ...servers]) =>
-    measure(etcd as KvServer, servers as KvServer<"heddle" | "before">[]),
+/** Starts etcd, and a server over it. */
+export function withServerOverEtcd<T>(measure: (etcd: KvServer, server: KvServer) => Promise<T>): Promise<T> {
+  const startOverEtcd = (directory: string) =>
+    startHeddle(directory, "--store", "etcd:http://127.0.0.1:2379");
+  return withServers<"etcd" | "heddle", T>([startEtcd, startOverEtcd], ([etcd, server]) =>
+    measure(etcd as KvServer, server as KvServer),
   );
 }
 
@@ -68,11 +58,11 @@ async function withServers<Name extends string, T>(
   }
 }
 
-async function startHeddle(directory: string): Promise<KvServer<"heddle">> {
+async function startHeddle(directory: string, ...options: readonly string[]): Promise<KvServer<"heddle">> {
   const port = 8500;
   const program = join(projectRoot, "cli/heddle");
   const places = ["--run-dir", join(directory, "run"), "--data-dir", join(directory, "heddle")];
-  const process = pinned([program, "server", ...places, "--json"]);
+  const process = pinned([program, "server", ...places, ...options, "--json"]);
   return ready({ name: "heddle", port, process }, "/v1/status/leader");
 }
 

@@ -11,7 +11,6 @@ import { compiledEtcd } from "../lab/compiled-etcd.ts";
 import { containerDebian } from "../lab/debian-root.ts";
 import { hdfsJars, jobSystem } from "../lab/job-packages.ts";
 import { condaPrograms } from "../lab/programs.ts";
-import { builtRelease, earlierRelease } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideSandbox, runInSandbox } from "../world.ts";
 import type { OwnOptions } from "./options.ts";
@@ -177,11 +176,6 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "a search for stale flows among 100 and 100,000 tracked ones",
     measure: async () => (await import("./flows.ts")).measureFlows(),
   },
-  "flow-log": {
-    title: "packets without a watcher, and DNS and the API in a flood of refused ones, beside release 0.3.0",
-    options: { rounds: "15" },
-    measure: async ({ rounds = "15" }) => (await import("./flow-log.ts")).measureFlowLog(Number(rounds)),
-  },
   status: {
     title: "the status of a fabric of 1,000 and 10,000 nodes",
     measure: async () => (await import("./status.ts")).measureStatus(),
@@ -214,8 +208,6 @@ async function main(): Promise<number> {
   const { values } = parseArgs({ args, options: { json: { type: "boolean" }, ...Object.fromEntries(own) } });
   if (!insideSandbox()) {
     installFor("bench");
-    if ("store" in values) await fillCache([builtRelease(earlierRelease("0.2.0"))]);
-    if (name === "flow-log") await fillCache([builtRelease(earlierRelease("0.3.0"))]);
     if (name === "pod-labels") await fillCache(condaPrograms());
     if (name === "consul-move") {
       await fillCache([...condaPrograms(), compiledEtcd]);

@@ -131,7 +131,10 @@ test("a release is published only when it is whole, with its checksums and its p
 test("rpm accepts a signed package with the key that the release has", () => {
   const signed = join(folder, "signed");
   const spec = join(folder, "empty.spec");
-  writeFileSync(spec, "Name: heddle\nVersion: 1\nRelease: 1\nSummary: s\nLicense: MIT\n%description\n%files\n");
+  writeFileSync(
+    spec,
+    "Name: heddle\nVersion: 1\nRelease: 1\nSummary: s\nLicense: MIT\n%description\n%files\n",
+  );
   const places = [`_topdir ${folder}/rpm`, `_rpmdir ${signed}`, "_build_name_fmt heddle.rpm"];
   run(["rpmbuild", "-bb", "--quiet", ...places.map((each) => `--define=${each}`), spec]);
   mkdirSync(gnupg.GNUPGHOME, { mode: 0o700 });

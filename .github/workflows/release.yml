@@ -86,7 +86,7 @@ jobs:
       - id: pages
         uses: actions/configure-pages@v6
       - run: npm ci
-      - run: npm run site -- --base "$BASE"
+      - run: npm run site -- --base "$BASE" --source "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         env:
           BASE: ${{ steps.pages.outputs.base_path }}
       - uses: actions/upload-pages-artifact@v5

@@ -30,9 +30,10 @@ export function prepareTools(folder: string): [program: string, ...args: string[
 /**
  * Replaces the content of `output`.
  * @param base the path below which the site is served, with a slash at both ends
+ * @param repository its address, for a link
  * @throws if a link leads nowhere
  */
-export function buildSite(tools: string, output: string, base: string): void {
+export function buildSite(tools: string, output: string, base: string, repository?: string): void {
   const { pages, pictures } = collectSite(project);
   const source = fs.mkdtempSync(join(tmpdir(), "heddle-site-"));
   try {
@@ -44,7 +45,7 @@ export function buildSite(tools: string, output: string, base: string): void {
     fs.symlinkSync(join(tools, "node_modules"), join(source, "node_modules"));
     fs.cpSync(join(import.meta.dirname, "theme"), join(source, ".vitepress/theme"), { recursive: true });
     const config = `import { configOf } from ${JSON.stringify(join(import.meta.dirname, "config.ts"))};
-      export default configOf(${JSON.stringify({ base, output, sidebar: sidebarOf(pages) })});`;
+      export default configOf(${JSON.stringify({ base, repository, output, sidebar: sidebarOf(pages) })});`;
     fs.writeFileSync(join(source, ".vitepress/config.mts"), config);
     const vitepress = join(tools, "node_modules/vitepress/bin/vitepress.js");
     const { status, stdout, stderr } = spawnSync(process.execPath, [vitepress, "build", source], {

@@ -4,6 +4,8 @@ import type { SidebarGroup } from "./sidebar.ts";
 
 interface Settings {
   readonly base: string;
+  /** The address of the repository. */
+  readonly repository?: string | undefined;
   readonly output: string;
   readonly sidebar: readonly SidebarGroup[];
 }
@@ -13,7 +15,7 @@ interface Markdown {
   readonly renderer: { render(...args: unknown[]): string };
 }
 
-export function configOf({ base, output, sidebar }: Settings) {
+export function configOf({ base, repository, output, sidebar }: Settings) {
   return {
     title: "Heddle",
     description: "Container networking and service discovery",
@@ -38,6 +40,7 @@ export function configOf({ base, output, sidebar }: Settings) {
         { text: "Changelog", link: "/CHANGELOG" },
         { text: "Security", link: "/SECURITY" },
         { text: "Contributing", link: "/CONTRIBUTING" },
+        ...(repository ? [{ text: "Get the source", link: repository }] : []),
       ],
       sidebar,
       outline: "deep",

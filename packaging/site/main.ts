@@ -9,11 +9,16 @@ import { buildSite, prepareTools, root, toolsLock } from "./build.ts";
 const usage = `npm run site [-- OPTION…]    build the manual as a web site, in dist/site
 
   --base PATH    the path below which the site will be served, such as /heddle; default: /
+  --source URL   the repository, to which every page links
 `;
 
 function main(): void {
   const { values } = parseArgs({
-    options: { base: { type: "string", default: "/" }, help: { type: "boolean", short: "h" } },
+    options: {
+      base: { type: "string", default: "/" },
+      source: { type: "string" },
+      help: { type: "boolean", short: "h" },
+    },
   });
   if (values.help) return void process.stdout.write(usage);
   if (!/^[\w./-]*$/.test(values.base))
@@ -26,7 +31,7 @@ function main(): void {
     runTool(program, args, "npm");
   }
   const output = join(root, "dist/site");
-  buildSite(tools, output, base);
+  buildSite(tools, output, base, values.source);
   process.stdout.write(`${output}\n`);
 }
 

@@ -3,7 +3,7 @@ import mermaidUrl from "@mermaid-js/tiny/dist/mermaid.tiny.js?url";
 import { inBrowser, onContentUpdated, useData } from "vitepress";
 import theme from "vitepress/theme";
 import { watch } from "vue";
-import "./diagrams.css";
+import "./pages.css";
 
 let drawn = 0;
 let loading;

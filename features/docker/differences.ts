@@ -42,10 +42,12 @@ export interface Surroundings {
   readonly interfacesOf: (container: ContainerFacts) => readonly string[] | undefined;
 }
 
+type Containers = readonly ContainerFacts[];
+
 interface Difference {
   readonly id: string;
   readonly what: string;
-  readonly containers: readonly ContainerFacts[];
+  readonly containers: Containers;
   readonly cure: string;
   readonly isProblem?: boolean;
   readonly show?: (container: ContainerFacts) => string;
@@ -55,11 +57,26 @@ const acceptLabel = "heddle.accept";
 const addIpv6 =
   "add an IPv6 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv6 and that subnet";
 
-export function differenceRows(
-  containers: readonly ContainerFacts[],
-  surroundings: Surroundings,
-): ComponentStatus[] {
-  const found = differencesOf(containers, surroundings).flatMap((difference) => {
+/** In the order of the status. */
+const rules: readonly ((containers: Containers, surroundings: Surroundings) => Difference)[] = [
+  foreignNetwork,
+  unnamedNetwork,
+  mappedHostname,
+  localReplicas,
+  ipv6Only,
+  internalNames,
+  interfaceName,
+  ownDns,
+  ndots,
+  hostGateway,
+  dockerPort,
+  ipv6Clients,
+  ipv6Port,
+];
+
+export function differenceRows(containers: Containers, surroundings: Surroundings): ComponentStatus[] {
+  const found = rules.flatMap((rule) => {
+    const difference = rule(containers, surroundings);
     const { id, what, cure, isProblem = false, show = ({ name }) => name } = difference;
     const names = difference.containers
       .filter((each) => !accepts(each, id))
@@ -83,155 +100,191 @@ export function differenceRows(
   return [{ ...row, summary: [row.summary, ...remarks].filter(Boolean).join(". Also, ") }];
 }
 
+function accepts({ labels }: ContainerFacts, id: string): boolean {
+  return labels[acceptLabel]?.split(",").some((each) => each.trim() === id) ?? false;
+}
+
+function spreadAmong(containers: Containers, { spansHosts }: Surroundings): Containers {
+  return containers.filter(({ attachments }) => attachments.some(({ network }) => spansHosts(network)));
+}
+
+function foreignNetwork(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    ...chosenBySubnet(containers, surroundings, seemsForeign),
+    what: "containers may be in another project's network, which Compose chose by the subnet alone",
+    isProblem: true,
+  };
+}
+
+function unnamedNetwork(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    ...chosenBySubnet(containers, surroundings, (each) => !seemsForeign(each)),
+    what: "Compose chose the network of containers by the subnet alone",
+  };
+}
+
+function chosenBySubnet(
+  containers: Containers,
+  { isUnnamed }: Surroundings,
+  counts: (attachment: Attachment) => boolean,
+): Omit<Difference, "what"> {
+  const joined = ({ attachments }: ContainerFacts) =>
+    attachments
+      .filter((each) => isUnnamed(each.dockerNetwork ?? "") && counts(each))
+      .map((each) => each.network);
+  return {
+    id: "unnamed-network",
+    containers: containers.filter((each) => joined(each).length > 0),
+    show: (each) => `${each.name} in ${joined(each).join(" and ")}`,
+    cure: "add `driver_opts: { heddle.network: NAME }` to the file's network, use that network's subnet, and run `docker compose down` and `up`",
+  };
+}
+
 /** Compose calls a network `PROJECT_KEY`. The name that the file meant is lost, so only a resemblance shows a right choice. */
 function seemsForeign({ network, dockerNetwork = "" }: Attachment): boolean {
   const words = (name: string) => `-${name.toLowerCase().replaceAll(/[_.]/g, "-")}-`;
   return !isMadeName(network) && !words(dockerNetwork.replace(/_default$/, "")).includes(words(network));
 }
 
-function accepts({ labels }: ContainerFacts, id: string): boolean {
-  return labels[acceptLabel]?.split(",").some((each) => each.trim() === id) ?? false;
+function mappedHostname(containers: Containers, { engine }: Surroundings): Difference {
+  return {
+    id: "mapped-hostname",
+    what: `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
+    containers: mapsHostnames.test(engine.dockerVersion)
+      ? containers.filter(({ attachments }) => attachments.length > 0)
+      : [],
+    cure: "upgrade Docker to 29.1 or later",
+  };
 }
 
-function differencesOf(
-  containers: readonly ContainerFacts[],
-  {
-    engine,
-    spansHosts,
-    published,
-    elsewhere,
-    isDiverted,
-    hasPublicIpv6,
-    isEngineDns,
-    isUnnamed,
-    interfacesOf,
-  }: Surroundings,
-): readonly Difference[] {
-  const spread = containers.filter(({ attachments }) =>
-    attachments.some(({ network }) => spansHosts(network)),
-  );
+function localReplicas(containers: Containers, surroundings: Surroundings): Difference {
+  const { elsewhere } = surroundings;
   const hasReplicaElsewhere = ({ labels, attachments }: ContainerFacts) => {
     const service = labels[composeLabels.service]?.toLowerCase();
     const project = labels[composeLabels.project];
     return service && attachments.some(({ network }) => elsewhere(service, network, project).length > 0);
   };
+  return {
+    id: "local-replicas",
+    what: "Docker answers the name of a service with only this host's containers",
+    containers: spreadAmong(containers, surroundings).filter(hasReplicaElsewhere),
+    cure: "look up PROJECT-SERVICE to get all",
+  };
+}
+
+function ipv6Only(containers: Containers, surroundings: Surroundings): Difference {
+  const spread = spreadAmong(containers, surroundings);
+  const asksHeddle = (each: ContainerFacts) => (each.dns ? !hasOwnDns(each) : surroundings.isEngineDns());
+  return {
+    id: "ipv6-only",
+    what: "containers without IPv4 cannot reach Heddle's name server, and miss the names of other hosts",
+    containers: containers.filter((each) => isIpv6Only(each) && (spread.includes(each) || asksHeddle(each))),
+    cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
+    isProblem: true,
+  };
+}
+
+function internalNames(containers: Containers, surroundings: Surroundings): Difference {
+  const { dockerVersion } = surroundings.engine;
+  return {
+    id: "internal-names",
+    what: `containers that have only internal networks miss the names of other hosts on Docker ${dockerVersion}`,
+    containers: withholdsInternalQueries.test(dockerVersion)
+      ? spreadAmong(containers, surroundings).filter((each) => !each.hasGateway && !isIpv6Only(each))
+      : [],
+    cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal, which lets them reach the outside",
+    isProblem: true,
+  };
+}
+
+function interfaceName(containers: Containers, { interfacesOf }: Surroundings): Difference {
+  return {
+    id: "interface-name",
+    what: "containers lack the interface name that they ask for",
+    containers: containers.filter((each) =>
+      each.attachments.some(({ ifname }) => ifname && interfacesOf(each)?.includes(ifname) === false),
+    ),
+    cure: "restart them on Docker 29.7.2 or later",
+  };
+}
+
+function ownDns(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    id: "own-dns",
+    what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
+    containers: spreadAmong(containers, surroundings).filter(
+      (each) => hasOwnDns(each) && !surroundings.isDiverted(each) && !isIpv6Only(each),
+    ),
+    cure: "remove `dns`, and give those servers to the agent with `--upstream`",
+    isProblem: true,
+  };
+}
+
+function ndots(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    id: "ndots",
+    what: "containers with `ndots` miss the short names of other hosts",
+    containers: spreadAmong(containers, surroundings).filter(({ hasNdots }) => hasNdots),
+    cure: "remove `ndots` from `dns_opt`",
+    isProblem: true,
+  };
+}
+
+function hostGateway(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    id: "host-gateway",
+    what: "`host-gateway` leads only to the ports of this host",
+    containers: spreadAmong(containers, surroundings).filter(({ hasHostGateway }) => hasHostGateway),
+    cure: "call the services of other hosts by their names, and remove `host-gateway`",
+    isProblem: true,
+  };
+}
+
+function dockerPort(containers: Containers, surroundings: Surroundings): Difference {
+  const portsOf = portFinder(surroundings);
+  return {
+    id: "docker-port",
+    what: "`docker port` omits published ports",
+    containers: containers.filter((each) => portsOf(each).length > 0),
+    show: (each) => `${each.name} (${someOf(portTexts(portsOf(each), hasIpv6(each)), 10)})`,
+    cure: "look them up with `heddle status --json`",
+  };
+}
+
+function ipv6Clients(containers: Containers, surroundings: Surroundings): Difference {
+  const portsOf = portFinder(surroundings);
+  const withoutIpv6 = containers.filter((each) => missesIpv6(each, portsOf(each)));
+  return {
+    id: "ipv6-clients",
+    what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
+    containers: withoutIpv6,
+    cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6}`,
+    // Nearly every host has some IPv6 address, but clients come by a public one.
+    isProblem: withoutIpv6.length > 0 && surroundings.hasPublicIpv6(),
+  };
+}
+
+function ipv6Port(containers: Containers): Difference {
+  return {
+    id: "ipv6-port",
+    what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
+    containers: containers.filter(hasRefusedPort),
+    cure: `remove that port, or ${addIpv6}`,
+    isProblem: true,
+  };
+}
+
+function portFinder({ published }: Surroundings): (container: ContainerFacts) => readonly PublishedPort[] {
   const portsAt = Map.groupBy(published(), ({ ip }) => ip);
-  const portsOf = (container: ContainerFacts) =>
-    addressesOf(container).flatMap((ip) => portsAt.get(ip) ?? []);
-  const textsOf = (container: ContainerFacts) => portTexts(portsOf(container), hasIpv6(container));
-  const missesIpv6 = (container: ContainerFacts) => {
-    const { portSettings = [] } = container;
-    const forIpv4 = new Set(portSettings.flatMap(({ port, hostIp }) => (hostIp === "0.0.0.0" ? port : [])));
-    const ports = portsOf(container);
-    return (
-      ports.every(({ ip }) => familyOf(ip) === 4) &&
-      ports.some(({ hostIp, port, protocol }) => hostIp === undefined && !forIpv4.has(`${port}/${protocol}`))
-    );
-  };
-  const asksHeddle = (container: ContainerFacts) => (container.dns ? !hasOwnDns(container) : isEngineDns());
-  const withoutIpv6 = containers.filter(missesIpv6);
-  const bySubnet = (isProblem: boolean, what: string): Difference => {
-    const joined = ({ attachments }: ContainerFacts) =>
-      attachments.filter((each) => isUnnamed(each.dockerNetwork ?? "") && seemsForeign(each) === isProblem);
-    return {
-      id: "unnamed-network",
-      what,
-      containers: containers.filter((each) => joined(each).length > 0),
-      show: (each) =>
-        `${each.name} in ${joined(each)
-          .map(({ network }) => network)
-          .join(" and ")}`,
-      cure: "add `driver_opts: { heddle.network: NAME }` to the file's network, use that network's subnet, and run `docker compose down` and `up`",
-      isProblem,
-    };
-  };
-  return [
-    bySubnet(true, "containers may be in another project's network, which Compose chose by the subnet alone"),
-    bySubnet(false, "Compose chose the network of containers by the subnet alone"),
-    {
-      id: "mapped-hostname",
-      what: `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
-      containers: mapsHostnames.test(engine.dockerVersion)
-        ? containers.filter(({ attachments }) => attachments.length > 0)
-        : [],
-      cure: "upgrade Docker to 29.1 or later",
-    },
-    {
-      id: "local-replicas",
-      what: "Docker answers the name of a service with only this host's containers",
-      containers: spread.filter(hasReplicaElsewhere),
-      cure: "look up PROJECT-SERVICE to get all",
-    },
-    {
-      id: "ipv6-only",
-      what: "containers without IPv4 cannot reach Heddle's name server, and miss the names of other hosts",
-      containers: containers.filter(
-        (each) => isIpv6Only(each) && (spread.includes(each) || asksHeddle(each)),
-      ),
-      cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
-      isProblem: true,
-    },
-    {
-      id: "internal-names",
-      what: `containers that have only internal networks miss the names of other hosts on Docker ${engine.dockerVersion}`,
-      containers: withholdsInternalQueries.test(engine.dockerVersion)
-        ? spread.filter((each) => !each.hasGateway && !isIpv6Only(each))
-        : [],
-      cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal, which lets them reach the outside",
-      isProblem: true,
-    },
-    {
-      id: "interface-name",
-      what: "containers lack the interface name that they ask for",
-      containers: containers.filter((each) =>
-        each.attachments.some(({ ifname }) => ifname && interfacesOf(each)?.includes(ifname) === false),
-      ),
-      cure: "restart them on Docker 29.7.2 or later",
-    },
-    {
-      id: "own-dns",
-      what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
-      containers: spread.filter((each) => hasOwnDns(each) && !isDiverted(each) && !isIpv6Only(each)),
-      cure: "remove `dns`, and give those servers to the agent with `--upstream`",
-      isProblem: true,
-    },
-    {
-      id: "ndots",
-      what: "containers with `ndots` miss the short names of other hosts",
-      containers: spread.filter(({ hasNdots }) => hasNdots),
-      cure: "remove `ndots` from `dns_opt`",
-      isProblem: true,
-    },
-    {
-      id: "host-gateway",
-      what: "`host-gateway` leads only to the ports of this host",
-      containers: spread.filter(({ hasHostGateway }) => hasHostGateway),
-      cure: "call the services of other hosts by their names, and remove `host-gateway`",
-      isProblem: true,
-    },
-    {
-      id: "docker-port",
-      what: "`docker port` omits published ports",
-      containers: containers.filter((each) => portsOf(each).length > 0),
-      show: (each) => `${each.name} (${someOf(textsOf(each), 10)})`,
-      cure: "look them up with `heddle status --json`",
-    },
-    {
-      id: "ipv6-clients",
-      what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
-      containers: withoutIpv6,
-      cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6}`,
-      // Nearly every host has some IPv6 address, but clients come by a public one.
-      isProblem: withoutIpv6.length > 0 && hasPublicIpv6(),
-    },
-    {
-      id: "ipv6-port",
-      what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
-      containers: containers.filter(hasRefusedPort),
-      cure: `remove that port, or ${addIpv6}`,
-      isProblem: true,
-    },
-  ];
+  return (container) => addressesOf(container).flatMap((ip) => portsAt.get(ip) ?? []);
+}
+
+function missesIpv6({ portSettings = [] }: ContainerFacts, ports: readonly PublishedPort[]): boolean {
+  const forIpv4 = new Set(portSettings.flatMap(({ port, hostIp }) => (hostIp === "0.0.0.0" ? port : [])));
+  return (
+    ports.every(({ ip }) => familyOf(ip) === 4) &&
+    ports.some(({ hostIp, port, protocol }) => hostIp === undefined && !forIpv4.has(`${port}/${protocol}`))
+  );
 }
 
 function addressesOf({ attachments }: ContainerFacts): readonly Ip[] {

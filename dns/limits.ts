@@ -36,6 +36,8 @@ export const dnsLimitDefaults = {
   replyTimeoutMs: 5000,
   /** Time that systemd-resolved gets for a container's name without a dot, which it would search on the LAN for seconds. */
   shortNameMs: 500,
+  /** Time that the upstream servers get to show that a name of Heddle's own making, such as `shop-db`, also exists outside. */
+  outsideNameMs: 750,
   /** Timeout of one attempt at one upstream; over UDP up to three times as long for one that is measured to be slow. */
   forwardTimeoutMs: 1500,
   /** Attempts per query. */

@@ -116,6 +116,8 @@ class Server implements DnsServer {
       random: options.random,
       replyTimeoutMs: limits.replyTimeoutMs,
       shortNameMs: limits.shortNameMs,
+      outsideNameMs: limits.outsideNameMs,
+      searchDomainsOf: options.neighbours.searchDomainsOf,
     };
     const failures = new FailureLog(options.log, clock);
     this.#exchange = new Exchange({
@@ -192,7 +194,9 @@ class Server implements DnsServer {
     try {
       const message = decodeMessage(query);
       const question = message.opcode === 0 ? soleQuestion(message) : undefined;
-      if (!question || !(await (await this.#resolvers.of(ip)).namesContainer(question, ip))) return undefined;
+      if (!question) return undefined;
+      const outside = this.#exchange.outsideLookup(question, ip);
+      if (!(await (await this.#resolvers.of(ip)).namesContainer(question, ip, outside))) return undefined;
     } catch {
       // The server that the client has asked decides.
       return undefined;

@@ -139,6 +139,7 @@ export { storedBytes } from "./kv/kv-index.ts";
 export { assertKey, assertRoom, assertValue } from "./kv/kv-writer.ts";
 export { registryLimits } from "./limits.ts";
 export {
+  addedNameTag,
   addressOfNode,
   type CheckEntry,
   type CheckRecord,

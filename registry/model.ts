@@ -277,6 +277,8 @@ export interface ServiceInstance {
 export const containerNameKind = "container";
 /** Tag of the one container name that a reverse lookup of its address returns. */
 export const primaryNameTag = "primary";
+/** Tag of a container name that Heddle has added, and that the runtime does not know. */
+export const addedNameTag = "added";
 
 /**
  * Returns the name of the service record for a container's name. Its dots distinguish it from service names that DNS

@@ -10,6 +10,8 @@ export interface NameHolder {
   readonly id: string;
   /** False for an alias. */
   readonly isOwnName: boolean;
+  /** Heddle has given it the name, which Docker does not know: `PROJECT-SERVICE`. */
+  readonly isAdded?: boolean;
   /** It runs on this node. */
   readonly isLocal: boolean;
   /** False while its node is down; no name leads to it then. */
@@ -36,11 +38,15 @@ export interface ContainerDirectory {
    * @param hasOwner the address has another name, such as that of a service, so only a starting container matters
    */
   isInUse(ip: Ip, hasOwner: boolean): Promise<boolean>;
-  /** Repeats a lookup that has found nothing, until it succeeds or the starting containers of the networks have their names. */
+  /**
+   * Repeats a lookup that has found nothing, until it succeeds or the starting containers of the networks have their names.
+   * @param isForeign is called only if there is a reason to wait, and ends the wait with true
+   */
   whileStarting(
     name: string,
     networks: readonly string[],
     lookUp: () => Promise<readonly Ip[]>,
+    isForeign?: () => Promise<boolean>,
   ): Promise<readonly Ip[]>;
   /** Resolves when `holders` includes the containers that are starting on this node, or after a short time. */
   localStarts(network: string): Promise<void>;

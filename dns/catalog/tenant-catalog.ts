@@ -169,7 +169,7 @@ function tenantContainers(all: ContainerDirectory, { tenancy, visible }: Scope):
     holders: async (name, network) => (sees(network) ? all.holders(name, network) : []),
     hostOf: (ip) => all.hostOf(ip),
     isInUse: async (ip, hasOwner) => sees(tenancy.networkAt(ip)) && all.isInUse(ip, hasOwner),
-    whileStarting: (name, networks, lookUp) => all.whileStarting(name, networks.filter(sees), lookUp),
+    whileStarting: (name, networks, ...more) => all.whileStarting(name, networks.filter(sees), ...more),
     localStarts: (network) => all.localStarts(network),
   };
 }

@@ -10,7 +10,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { type CatalogReader, placeOf, type ServiceInstance } from "../catalog/catalog-reader.ts";
 import { type Choice, isNamed } from "../catalog/choose-instances.ts";
-import { tasksPrefix } from "../resolver/neighbours.ts";
+import { tasksPrefix } from "../resolver/neighbour-addresses.ts";
 import type { ResolverOptions } from "../resolver/resolver.ts";
 import { Resolvers } from "../resolver/resolvers.ts";
 import { Exchange, type ExchangeOptions, type Forwarder } from "../serve/exchange.ts";

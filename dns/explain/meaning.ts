@@ -1,6 +1,6 @@
 /** The textual parts of an explanation. */
 
-import { tasksPrefix } from "../resolver/neighbours.ts";
+import { tasksPrefix } from "../resolver/neighbour-addresses.ts";
 import type { Resolver } from "../resolver/resolver.ts";
 import { parseReverseName } from "../resolver/reverse-answers.ts";
 import type { DnsRecord, Message } from "../wire/message.ts";

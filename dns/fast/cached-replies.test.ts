@@ -113,6 +113,7 @@ function setUp(random: () => number, required = false, staleSinceMs?: number) {
       random,
       replyTimeoutMs: 1000,
       shortNameMs: 500,
+      outsideNameMs: 1000,
       cache,
       onReply: () => {},
       onFailure: (_question, error) => {

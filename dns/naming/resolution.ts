@@ -15,6 +15,8 @@ export interface Resolution {
   readonly anyOrder: boolean;
   /** True when the order is specific to the subnet in the question (RFC 7871). */
   readonly tailored?: boolean;
+  /** True for the reverse name of an address outside of the pools, which the LAN may name too. */
+  readonly isOfMachine?: boolean;
   /** A name outside our domains that the answer's CNAME points to. */
   readonly chase?: string;
   /** Wall time since which the link that the answer came over is broken. Such an answer is not cached. */

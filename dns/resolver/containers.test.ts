@@ -150,3 +150,20 @@ describe("a container of Docker", () => {
     expect((await ask("5.0.1.10.in-addr.arpa", inShop, "PTR"))?.dependsOn).toEqual([]);
   });
 });
+
+describe("a name of the LAN", () => {
+  const question = { name: "nas", type: typeNumber("A") ?? 0, class: 1 };
+  const neighbours = { networksOf: () => ["shop"] };
+
+  test("is forwarded although the catalog cannot tell whether a container has it", async () => {
+    const catalog = new MemoryCatalog();
+    catalog.container = () => {
+      throw new Error("no server");
+    };
+    const resolver = testResolver(catalog, { neighbours });
+    expect(await resolver.resolve(question, inShop, undefined, async () => "exists")).toBeUndefined();
+    await expect(resolver.resolve(question, inShop, undefined, async () => "missing")).rejects.toThrow(
+      "no server",
+    );
+  });
+});

@@ -17,8 +17,7 @@ import type { TtlPolicy } from "../naming/service-records.ts";
 import type { DnsRecord, Question } from "../wire/message.ts";
 import { lowerName, nameFromLabels, nameLabels } from "../wire/name.ts";
 import { rcodes, typeNumbers } from "../wire/numbers.ts";
-import { type Neighbours, neighbourAddresses } from "./neighbours.ts";
-import { reverseAnswers } from "./reverse-answers.ts";
+import { existsOutside, type Neighbours, type OutsideLookup } from "./neighbours.ts";
 
 export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   /**
@@ -49,7 +48,9 @@ interface Origin {
   readonly client: Ip | undefined;
   /** Subnet of the client on whose behalf a resolver asks (RFC 7871). */
   readonly subnet: Cidr | undefined;
-  /** Called when clients of other networks would get another answer. */
+  /** Set for the query of a container, but not for the names that it leads to. */
+  readonly outside?: OutsideLookup | undefined;
+  /** Called when other clients may get another answer. */
   readonly onDivided: () => void;
   /** Number of CNAMEs followed. */
   readonly depth: number;
@@ -59,6 +60,11 @@ interface Origin {
 
 /** Maximum number of CNAMEs in our own domains that are followed for one answer. */
 const chaseDepthMax = 10;
+
+/** Loaded with the first reverse query. */
+let reverseLookup: typeof import("./reverse-answers.ts") | undefined;
+/** Loaded with the first query of a container. */
+let neighbourLookup: typeof import("./neighbour-addresses.ts") | undefined;
 
 export class Resolver {
   readonly #options: ResolverOptions;
@@ -78,12 +84,27 @@ export class Resolver {
   }
 
   /** Returns undefined for names outside our domains. The caller checks class and opcode. */
-  async resolve(question: Question, client?: Ip, subnet?: Cidr): Promise<Resolution | undefined> {
+  async resolve(
+    question: Question,
+    client?: Ip,
+    subnet?: Cidr,
+    outside?: OutsideLookup,
+  ): Promise<Resolution | undefined> {
     let isDivided = false;
     const onDivided = () => {
       isDivided = true;
     };
-    const resolution = await this.#resolveAt(question, { client, subnet, onDivided, depth: 0 });
+    const resolution = await this.#resolveAt(question, {
+      client,
+      subnet,
+      outside,
+      onDivided,
+      depth: 0,
+    }).catch(async (error: unknown) => {
+      // A node without a server still has the names of its LAN.
+      if (this.schemeOf(nameLabels(lowerName(question.name))) || !(await existsOutside(outside))) throw error;
+      return undefined;
+    });
     // The cache does not tell networks apart, and takes no answer without dependencies.
     if (resolution && isDivided) return { ...resolution, dependsOn: [] };
     const { tenant } = this.#options;
@@ -99,12 +120,12 @@ export class Resolver {
   }
 
   /** Returns true if Docker itself would answer the question, were all containers on the client's host. */
-  async namesContainer(question: Question, client: Ip): Promise<boolean> {
+  async namesContainer(question: Question, client: Ip, outside?: OutsideLookup): Promise<boolean> {
     // The place of a container goes with its name.
     const asked = question.type === typeNumbers.TXT ? { ...question, type: typeNumbers.PTR } : question;
     const reverse = await this.#resolveReverse(asked, nameLabels(lowerName(question.name)), client);
     if (reverse?.rcode !== rcodes.NOERROR)
-      return (await this.#resolveNeighbour(question, client)) !== undefined;
+      return (await this.#resolveNeighbour(question, client, outside)) !== undefined;
     // Only Docker's form of a reverse name lacks our domain.
     return reverse.answers.some(
       ({ data }) => data.kind === "PTR" && !this.schemeOf(nameLabels(lowerName(data.target))),
@@ -115,16 +136,16 @@ export class Resolver {
    * Returns true if a starting container turns out to have this name with a dot. Such a name is usually an outside one, so
    * the caller asks only if the upstream servers have not confirmed it.
    */
-  async isLateName(question: Question, client: Ip): Promise<boolean> {
+  async isLateName(question: Question, client: Ip, outside?: OutsideLookup): Promise<boolean> {
     const { containers, neighbours } = this.#options;
     const name = lowerName(question.name);
     if (!containers || !name.includes(".") || !isAddressType(question.type)) return false;
-    const lookUp = () =>
-      neighbourAddresses({ ...this.#options, containers: undefined }, name, question, client);
+    const lookUp = () => this.#neighbourAddresses(question, client, outside, false);
+    const isForeign = () => existsOutside(outside);
     const networks = neighbours.networksOf(client);
     // The start may have ended while the upstream servers were asked.
     return lookUp()
-      .then((ips) => (ips.length > 0 ? ips : containers.whileStarting(name, networks, lookUp)))
+      .then((ips) => (ips.length > 0 ? ips : containers.whileStarting(name, networks, lookUp, isForeign)))
       .then(
         (ips) => ips.length > 0,
         () => false,
@@ -156,11 +177,15 @@ export class Resolver {
     const labels = nameLabels(lowerName(question.name));
     const scheme = this.schemeOf(labels);
     const own = scheme
-      ? await this.#resolveBelow(scheme, question, labels, origin)
+      ? await this.#resolveBelow(scheme, question, labels, { ...origin, outside: undefined })
       : await this.#resolveReverse(question, labels, origin.client);
+    if (own?.isOfMachine && origin.outside) {
+      origin.onDivided();
+      if (await existsOutside(origin.outside)) return undefined;
+    }
     // An alias may also end in `.home.arpa`, or in one of our domains.
     if (!origin.client || (own && own.rcode !== rcodes.NXDOMAIN)) return own;
-    return (await this.#resolveNeighbour(question, origin.client)) ?? own;
+    return (await this.#resolveNeighbour(question, origin.client, origin.outside)) ?? own;
   }
 
   #resolveBelow(
@@ -208,12 +233,33 @@ export class Resolver {
   }
 
   /** The answer depends on the client, so it is never cached. */
-  async #resolveNeighbour(question: Question, client: Ip): Promise<Resolution | undefined> {
+  async #resolveNeighbour(
+    question: Question,
+    client: Ip,
+    outside?: OutsideLookup,
+  ): Promise<Resolution | undefined> {
     const { ttl, domains } = this.#options;
     const name = lowerName(question.name);
-    const ips = await neighbourAddresses(this.#options, name, question, client);
+    const ips = await this.#neighbourAddresses(question, client, outside, true);
     if (ips.length === 0) return undefined;
     return answer(addressAnswers(question, ttl.nodeSeconds, ips), this.#soa(name, domains[0]), []);
+  }
+
+  async #neighbourAddresses(
+    { name, type }: Question,
+    client: Ip,
+    outside: OutsideLookup | undefined,
+    mayWait: boolean,
+  ): Promise<readonly Ip[]> {
+    if (!this.isContainer(client)) return [];
+    neighbourLookup ??= await import("./neighbour-addresses.ts");
+    return neighbourLookup.neighbourAddresses(this.#options, {
+      name: lowerName(name),
+      type,
+      client,
+      outside,
+      mayWait,
+    });
   }
 
   async #resolveReverse(
@@ -223,7 +269,8 @@ export class Resolver {
   ): Promise<Resolution | undefined> {
     if (labels.at(-1) !== "arpa") return undefined;
     const { domains, reversePools, ttl, neighbours } = this.#options;
-    return reverseAnswers(question, labels, {
+    reverseLookup ??= await import("./reverse-answers.ts");
+    return reverseLookup.reverseAnswers(question, labels, {
       ...this.#options,
       dockerClient: client && (await neighbours.dockerClientAt?.(client)),
       pools: reversePools(),

@@ -76,7 +76,11 @@ export async function reverseAnswers(
     .filter(isPlainName)
     .map((target) => record(question.name, Math.min(...ttls), { kind: "PTR", target }));
   // Most programs take the first name.
-  return { ...answer(answers, soa(zone), dependsOn), anyOrder: !isContainer };
+  return {
+    ...answer(answers, soa(zone), dependsOn),
+    anyOrder: !isContainer,
+    ...(pool === undefined && { isOfMachine: true }),
+  };
 }
 
 /** A container's name comes first. Its services follow only if they have no other instance, whose name they would be too. */

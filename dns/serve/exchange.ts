@@ -11,6 +11,7 @@ import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/resolution.ts";
+import type { OutsideLookup, OutsideName } from "../resolver/neighbours.ts";
 import type { Resolvers } from "../resolver/resolvers.ts";
 import { decodeMessage } from "../wire/decode.ts";
 import { encodeMessage } from "../wire/encode.ts";
@@ -99,6 +100,8 @@ export interface ExchangeOptions {
   readonly random: () => number;
   readonly replyTimeoutMs: number;
   readonly shortNameMs: number;
+  readonly outsideNameMs: number;
+  readonly searchDomainsOf?: ((client: Ip) => Promise<readonly string[]>) | undefined;
   readonly cache: AnswerStore;
   readonly onReply: (rcode: number) => void;
   readonly onFailure: (question: Question, error: unknown) => void;
@@ -140,6 +143,16 @@ export class Exchange {
       reportDefect("answer a DNS query", error);
       return encodeMessage(replyTo(headerOnly(bytes), this.#options.facts, rcodes.SERVFAIL));
     }
+  }
+
+  /** Returns undefined unless the client is a container, of the fabric or of the host's engine. */
+  outsideLookup(question: Question, client: Ip): OutsideLookup | undefined {
+    const { resolvers, mayForward } = this.#options;
+    if (isLoopback(client) || !(resolvers.common.isContainer(client) || mayForward(client))) return undefined;
+    let found: Promise<OutsideName> | undefined;
+    const find = async () =>
+      (await import("./outside-name.ts")).findOutsideName(this.#options, question, client);
+    return () => (found ??= find());
   }
 
   async #handle(bytes: Uint8Array, client: ClientFacts): Promise<Uint8Array | undefined> {
@@ -203,7 +216,11 @@ export class Exchange {
     return { message: withExtendedErrors(replyTo(query, this.#options.facts, rcode, options), errors) };
   }
 
-  async #answer(request: ParsedQuery, question: Question): Promise<Reply> {
+  async #answer(
+    request: ParsedQuery,
+    question: Question,
+    outside = this.outsideLookup(question, request.client.ip),
+  ): Promise<Reply> {
     const { query, client, options } = request;
     const { resolvers, facts, cache, forwarderOf } = this.#options;
     const mark = cache.mark();
@@ -211,14 +228,14 @@ export class Exchange {
     if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
     if (await forwarderOf()?.claims(question.name)) return this.#forward(request, question);
     const resolver = await resolvers.of(client.ip);
-    const resolution = await resolver.resolve(question, client.ip, subnet?.subnet);
+    const resolution = await resolver.resolve(question, client.ip, subnet?.subnet, outside);
     if (!resolution) {
       const reply = await this.#forward(request, question).catch((error: unknown) =>
         this.#failed(request, question, error),
       );
       const isLate =
-        reply.message.rcode !== rcodes.NOERROR && (await resolver.isLateName(question, client.ip));
-      return isLate ? this.#answer(request, question) : reply;
+        reply.message.rcode !== rcodes.NOERROR && (await resolver.isLateName(question, client.ip, outside));
+      return isLate ? this.#answer(request, question, outside) : reply;
     }
     const { rcode, answers, authorities, additionals, tailored = false, staleSinceMs } = resolution;
     const found = { ...replyTo(query, facts, rcode), authoritative: true, answers, authorities, additionals };

@@ -162,6 +162,7 @@ async function makeServer() {
       random,
       replyTimeoutMs: 1000,
       shortNameMs: 500,
+      outsideNameMs: 1000,
       cache,
       onReply: () => {},
       onFailure: (_question, error) => {

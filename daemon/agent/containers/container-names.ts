@@ -50,6 +50,7 @@ export interface InspectedContainer {
   readonly name: string;
   readonly labels?: Readonly<Record<string, string>>;
   readonly hasGateway?: true;
+  readonly resolvConfPath?: string;
   readonly attachments: readonly Pick<Attachment, "network" | "dockerNetwork" | "addresses" | "links">[];
 }
 
@@ -58,12 +59,15 @@ interface DockerName extends DockerClient {
   readonly name: string;
   /** One of its networks, which may be a bridge of Docker, leads to the outside. */
   readonly hasGateway?: true | undefined;
+  readonly resolvConfPath?: string | undefined;
   readonly allocatedAtMs: number;
 }
 
 export class ContainerNames {
   readonly #options: ContainerNamesOptions;
   readonly #ofDocker: Map<Ip, DockerName>;
+  /** The last public name that Heddle has answered with containers, per client. */
+  readonly #hidden = new WeakMap<DockerName, string>();
   readonly #learned = new Listeners();
 
   static async open(options: ContainerNamesOptions): Promise<ContainerNames> {
@@ -108,6 +112,22 @@ export class ContainerNames {
     return this.inspectedAt(ip);
   }
 
+  /** Until its inspection, a container counts as one with the host's search domains, which is Docker's default. */
+  async searchDomainsAt(ip: Ip): Promise<readonly string[]> {
+    const path = this.inspectedAt(ip)?.resolvConfPath ?? (this.#isStarting(ip) && "/etc/resolv.conf");
+    return path ? (await import("./search-domains.ts")).searchDomainsIn(path) : [];
+  }
+
+  noteHidden(ip: Ip, name: string): void {
+    const known = this.inspectedAt(ip);
+    if (known) this.#hidden.set(known, name);
+  }
+
+  hiddenAt(ip: Ip): string | undefined {
+    const known = this.inspectedAt(ip);
+    return known && this.#hidden.get(known);
+  }
+
   /** Tells whether a container has the address, and whether the catalog has its name or is about to get it. */
   useOf(ip: Ip): AddressUse {
     const { ipam, endpoints } = this.#options;
@@ -138,7 +158,7 @@ export class ContainerNames {
   }
 
   /** Records the name of a Docker container, also after a rename, and drops the names of released addresses. */
-  learn({ id, name, labels, hasGateway, attachments }: InspectedContainer): void {
+  learn({ id, name, labels, hasGateway, resolvConfPath, attachments }: InspectedContainer): void {
     const { ipam, journal, isInternal, onFailure } = this.#options;
     const writes: Write[] = [];
     const project = labels?.[composeLabels.project]?.slice(0, containerNameCharsMax);
@@ -154,6 +174,7 @@ export class ContainerNames {
         networks,
         links,
         hasGateway,
+        resolvConfPath,
         allocatedAtMs: lease.allocatedAtMs,
       };
       const text = JSON.stringify(entry);

@@ -116,6 +116,21 @@ describe("whileStarting()", () => {
     expect(await outcomeAfter(20)).toEqual([]);
   });
 
+  test.each([
+    [true, []],
+    [false, "waiting"],
+  ])("waits only for a name that does not exist outside (%s)", async (isForeign, outcome) => {
+    const { state, containers, watch } = setUp();
+    state.starting = [ip];
+    const found = containers.whileStarting(
+      "nas",
+      ["shop"],
+      async () => [],
+      async () => isForeign,
+    );
+    expect(await watch(found)(20)).toEqual(outcome);
+  });
+
   test("fails for a short ID if a start hangs, and leaves other names to the upstream servers", async () => {
     const { state, lookUp } = setUp();
     state.starting = [ip];

@@ -7,6 +7,7 @@
  */
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { AddressHost, ContainerDirectory, NameHolder } from "../../../dns/index.ts";
 import type { AddressUse } from "../../process/address-messages.ts";
@@ -75,16 +76,22 @@ export class FabricContainers implements ContainerDirectory {
     name: string,
     networks: readonly string[],
     lookUp: () => Promise<readonly Ip[]>,
+    isForeign?: () => Promise<boolean>,
   ): Promise<readonly Ip[]> {
     const lists = networks.map((network) => this.#options.views.starting(network));
     const awaited = new Set((await Promise.all(lists.map(async (list) => list))).flat());
     // A start may have ended while its list was on the way.
     if (awaited.size === 0) return lists.some((list) => list instanceof Promise) ? lookUp() : [];
     let ips: readonly Ip[] = [];
+    let isOfOutside = false;
+    const askOutside = async () => {
+      isOfOutside = (await isForeign?.()) === true;
+    };
+    detach("look up a name outside", askOutside());
     const isOver = await this.#until(networks[0] ?? "", startingLimits.nameWaitMs, async () => {
       const areNamed = await this.#areNamed(networks, awaited);
       ips = await lookUp();
-      return ips.length > 0 || areNamed;
+      return ips.length > 0 || areNamed || isOfOutside;
     });
     // Any other name may belong to the LAN, which a hanging engine must not take away.
     if (!isOver && shortId.test(name)) throw unknown(name, "a starting container has no name yet");

@@ -146,6 +146,8 @@ export const dnsPart = agentPart({
         neighbours: {
           networksOf,
           dockerClientAt: (ip) => containers.whenInspected(ip),
+          searchDomainsOf: (ip) => containers.searchDomainsAt(ip),
+          onHidden: (ip, name) => containers.noteHidden(ip, name),
           hasDottedName: (network, name) =>
             Boolean(own.instances(containerServiceName(name, network))?.length) || dotted.has(network, name),
         },

@@ -40,6 +40,7 @@ import {
   type ServiceInstance,
 } from "../../../dns/index.ts";
 import {
+  addedNameTag,
   containerNameKind,
   containerServiceName,
   parseContainerService,
@@ -205,6 +206,7 @@ export class ViewCatalog implements CatalogReader {
       all.map((item) => ({
         id: shortIdIn(item.service.id),
         isOwnName: item.service.tags.includes(primaryNameTag),
+        isAdded: item.service.tags.includes(addedNameTag),
         isLocal: item.node.name === node,
         isUp: isUpAndSynced(item),
         project: item.service.meta[projectMeta],

@@ -40,6 +40,8 @@ export interface Attachment {
   readonly endpointId?: string;
   /** In lower case: the container's name, its aliases, its short id, and Compose's `PROJECT-SERVICE`. */
   readonly names: readonly string[];
+  /** `PROJECT-SERVICE`, unless Docker knows the container by that name too. */
+  readonly addedName?: string;
   /** The container has a further IPv4 address by `link_local_ips`. */
   readonly hasLinkLocalIp?: true;
   /** The name that the user has asked for its interface. */
@@ -76,6 +78,8 @@ export interface ContainerFacts {
   readonly networkOwner?: ContainerFacts;
   /** Its own name servers; absent if it has those of the engine. */
   readonly dns?: readonly string[];
+  /** The file on the host that the container has as /etc/resolv.conf. */
+  readonly resolvConfPath?: string;
   readonly attachments: readonly Attachment[];
   /** Its addresses in networks of other drivers, such as Docker's bridges. */
   readonly otherAddresses?: readonly Ip[];
@@ -102,6 +106,7 @@ const record = z.record(z.string(), z.string()).nullish().catch(null);
 const inspectionSchema = z.object({
   Id: z.string().min(1),
   Name: text,
+  ResolvConfPath: text,
   State: z.object({
     Running: z.boolean(),
     Paused: z.boolean().catch(false),
@@ -163,7 +168,7 @@ export function readFacts(
 ): ContainerFacts | undefined {
   const parsed = inspectionSchema.safeParse(inspection);
   if (!parsed.success || !parsed.data.State.Running) return undefined;
-  const { Id: id, Name, State, Config, HostConfig, NetworkSettings } = parsed.data;
+  const { Id: id, Name, ResolvConfPath, State, Config, HostConfig, NetworkSettings } = parsed.data;
   const name = Name.replace(/^\//, "");
   // Compose gives the container of `run` the name of its service only with `--use-aliases`.
   const isOneOff = Config.Labels?.[composeLabels.oneOff] === "True";
@@ -181,11 +186,9 @@ export function readFacts(
       const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
       const network = addresses.map(networkOf).find((found) => found !== undefined);
       const aliases = [...(joined.Aliases ?? []), ...(joined.DNSNames ?? [])];
-      const names = new Set(
-        [name, ...aliases, id.slice(0, 12), isOneOff && !aliases.includes(service) ? "" : ofCompose]
-          .filter(Boolean)
-          .map((each) => each.toLowerCase()),
-      );
+      const ofDocker = [name, ...aliases, id.slice(0, 12)].map((each) => each.toLowerCase());
+      const added = isOneOff && !aliases.includes(service) ? "" : ofCompose.toLowerCase();
+      const names = new Set([...ofDocker, added].filter(Boolean));
       const links = (joined.Links ?? []).flatMap(linkOf).slice(0, limits.namesMax);
       const ifname = joined.DriverOpts?.[ifnameOption];
       return network === undefined
@@ -197,6 +200,7 @@ export function readFacts(
               addresses,
               ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
               names: [...names].slice(0, limits.namesMax),
+              ...(added !== "" && !ofDocker.includes(added) && { addedName: added }),
               ...(names.size > limits.namesMax && { omittedNames: names.size - limits.namesMax }),
               ...(ifname && { ifname }),
               ...(links.length > 0 && { links }),
@@ -232,6 +236,7 @@ export function readFacts(
     onHostNetwork: HostConfig.NetworkMode === "host",
     ...(sharesNetworkOf && { sharesNetworkOf }),
     ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
+    ...(ResolvConfPath && { resolvConfPath: ResolvConfPath }),
     attachments,
     ...(otherAddresses.length > 0 && { otherAddresses }),
     ...(networkIds.length > 0 && { networkIds }),

@@ -8,6 +8,7 @@ import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/e
 import { nameInTenant } from "../../../base/tenancy/index.ts";
 import { shownName } from "../../../base/text/index.ts";
 import {
+  addedNameTag,
   composeLabels,
   containerNameKind,
   containerServiceName,
@@ -296,7 +297,7 @@ function planService(
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {
   const project = facts.labels[composeLabels.project]?.slice(0, containerNameCharsMax);
-  return facts.attachments.flatMap(({ network, addresses, names }) =>
+  return facts.attachments.flatMap(({ network, addresses, names, addedName }) =>
     names.flatMap((name) =>
       addresses.map((address) =>
         seal(facts, options, "name", {
@@ -304,6 +305,7 @@ function planNames(facts: ContainerFacts, options: PlanOptions): readonly Regist
           name: containerServiceName(name, network),
           kind: containerNameKind,
           ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
+          ...(name === addedName && { tags: [addedNameTag] }),
           ...(project && { meta: { [projectMeta]: project } }),
           address,
         }),

@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import { parseIp } from "../../base/addr/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { emptyMessage, type Question } from "../wire/message.ts";
+import { rcodes, typeNumbers } from "../wire/numbers.ts";
+import type { Forwarder } from "./exchange.ts";
+import type { LookupGuard } from "./lookup-guard.ts";
+import { findOutsideName } from "./outside-name.ts";
+
+const outsideNameMs = 1000;
+const addresses: Readonly<Record<string, string>> = {
+  "nas.corp.example": "192.168.0.4",
+  "www.corp.example": "198.51.100.4",
+  "tasks.lan": "192.168.0.5",
+  "tasks.app": "198.51.100.5",
+  "tasks.parked": "127.0.0.1",
+};
+
+async function find(name: string, more: { guard?: LookupGuard; mayForward?: () => boolean } = {}) {
+  const clock = new ManualClock();
+  const asked: string[] = [];
+  const forward = async ({ name, type }: Question) => {
+    asked.push(name);
+    if (name.startsWith("silent")) await new Promise(() => {});
+    if (name.startsWith("failing")) throw new Error("no server answers");
+    const text = name.endsWith(".wild.example") ? "198.51.100.9" : addresses[name];
+    const records = text && type === typeNumbers.A ? [{ kind: "A", address: parseIp(text) }] : [];
+    const answers = records.map((data) => ({ name, class: 1, ttlSeconds: 60, data }));
+    return {
+      message: { ...emptyMessage, rcode: text ? rcodes.NOERROR : rcodes.NXDOMAIN, answers },
+      errors: [],
+    };
+  };
+  const sources = {
+    forwarderOf: () =>
+      ({ forward, hasServerFor: () => true, asksResolved: () => false }) as unknown as Forwarder,
+    mayForward: () => true,
+    searchDomainsOf: async () => ["wild.example", "first.example", "corp.example"],
+    clock,
+    outsideNameMs,
+    ...more,
+  };
+  const found = findOutsideName(sources, { name, type: typeNumbers.AAAA, class: 1 }, parseIp("10.1.0.9"));
+  await clock.advance(0);
+  await clock.advance(outsideNameMs);
+  return { verdict: await found, asked };
+}
+
+test.each([
+  ["NAS", "exists", "a search domain finds it"],
+  ["www", "exists", "a search domain finds it, whatever its address"],
+  ["nas.first.example", "exists", "a later search domain finds it"],
+  ["tasks.lan", "exists", "it has a private address"],
+  ["tasks.app", "public", "it has a public address"],
+  ["tasks.parked", "public", "loopback is not the LAN"],
+  ["shop-db", "missing", "only a wildcard answers"],
+  ["silent", "missing", "no server answers in time"],
+  ["failing", "missing", "the servers fail"],
+])("findOutsideName() says of %s: %s, because %s", async (name, verdict) => {
+  expect((await find(name)).verdict).toBe(verdict);
+});
+
+test("findOutsideName() sends out no name that the client may not ask for", async () => {
+  const guard: LookupGuard = { begin: async () => undefined, judge: async () => "refused" };
+  for (const more of [{ guard }, { mayForward: () => false }])
+    expect(await find("nas", more)).toEqual({ verdict: "missing", asked: [] });
+});

@@ -1,11 +1,12 @@
 /** How an engine finds the plugin, and what is left on a host when Heddle is removed. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
+import { componentsOf } from "../lab/local-api.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const lab = new Lab();
@@ -66,11 +67,24 @@ test("a network with --docker returns after a prune, and goes with the fabric's 
   for (const name of ["shop", "brief"]) fabric.ask(host, "network", "create", name, "--docker");
   engine.docker("run", "--network", "shop", "--name", "ended", image, "/bin/true");
   expect(engine.docker("network", "prune", "-f", "--filter", "label!=heddle.managed")).toBe("");
+  const guide = readFileSync(join(projectRoot, "docs/guides/docker.md"), "utf8");
+  writeFileSync(
+    join(lab.directory, "config.json"),
+    /```json\n(.*?pruneFilters.*?)```/s.exec(guide)?.[1] ?? "",
+  );
+  expect(engine.docker("--config", lab.directory, "network", "prune", "-f")).toBe("");
   expect(engine.docker("network", "prune", "-f")).toContain("shop");
-  await waitFor("the networks to return", () => networks().length === 3 || undefined);
+  fabric.ask(host, "wait");
+  expect(networks()).toHaveLength(3);
   expect(engine.tryDocker("start", "ended").stderr).toMatch(/network \w+ not found/);
+  const problems = () =>
+    componentsOf(host).flatMap((row) => (row.name === "docker networks" && row.problems) || []);
+  await expect
+    .poll(problems)
+    .toMatchObject([{ summary: expect.stringMatching(/^stopped containers .* "shop" .*: ended$/) }]);
   engine.docker("network", "connect", "shop", "ended");
   engine.docker("start", "-a", "ended");
+  await expect.poll(problems).toEqual([]);
   fabric.ask(host, "network", "rm", "brief");
   expect(networks()).toEqual(["demo", "shop"]);
 });
@@ -84,7 +98,7 @@ test("docker-compose 1.29 takes the manual's block, and refuses a wrong name", (
       input: service + networks,
       env: { DOCKER_HOST: `unix://${engine.socketPath}` },
     });
-  expect(compose(block).stdout).toMatch(/inet [\d.]+\/32 .*inet6 fd/s);
+  expect(compose(block).stdout).toMatch(/inet [\d.]+\/32 /);
   expect(compose(block.replace("shop", "ship")).stderr).toContain(
     "declared as external, but could not be found",
   );

@@ -103,7 +103,7 @@ export const nodeProblems = {
   "docker-lost": {},
   /** Docker cannot find the plugin. */
   "docker-plugin-missing": {},
-  /** Docker lacks a network with the setting `docker`, because another network has its name, or the host cannot have it. */
+  /** Docker lacks a network with the setting `docker`, because another network has its name, or the host cannot have it. Or stopped containers remember a removed one. */
   "docker-network-missing": {},
   /** Docker lacks a network with the setting `docker`, because one of Docker's own networks overlaps it. */
   "docker-subnet-taken": { explainedBy: ["host-address-range"] },

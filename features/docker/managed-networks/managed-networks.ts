@@ -27,6 +27,7 @@ import {
   planNetworks,
 } from "./plan.ts";
 import { readManaged, writeManaged } from "./record.ts";
+import { strandedProblems } from "./stranded.ts";
 
 export const managedNetworkLimits = {
   /** Delay after a failed pass; it doubles up to `retryMaxMs`. */
@@ -72,6 +73,8 @@ export class ManagedNetworks {
   #outcome = nothing;
   #lastNewProblemMs = Number.NEGATIVE_INFINITY;
   #hasEngine = false;
+  /** False once a list of containers has shown none of a removed network, until the next network is created. */
+  #mayHaveStranded = true;
   #onlyWaitsForServer = false;
   /** Consecutive passes in which the engine has refused a step. */
   #failedPasses = 0;
@@ -210,6 +213,14 @@ export class ManagedNetworks {
     ]);
     if (names.size !== ownNames.length || ownNames.some((each) => !names.has(each)))
       await writeManaged(journal, { socketPath: engine.socketPath, names: [...names] });
+    // A missing network comes first, because a command that follows a prune may need it. Its event starts the next pass.
+    if (plan.create.length > 0) this.#mayHaveStranded = true;
+    if (this.#mayHaveStranded && (plan.create.length === 0 || this.#failedPasses > 0)) {
+      const own = networks.filter((each) => isManaged(each) && wanted.has(each.name ?? ""));
+      const stranded = strandedProblems(own, await engine.allContainers(signal));
+      plan.problems.push(...stranded);
+      this.#mayHaveStranded = stranded.length + plan.create.length > 0;
+    }
     await this.#apply(plan);
   }
 

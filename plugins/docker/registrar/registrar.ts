@@ -29,7 +29,7 @@ import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
 import { findProcesses, isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
 
-/** `networks`: the list of networks may have changed. `members`: a container was removed, or has left a network. */
+/** `networks`: the list of networks may have changed. `members`: a container was removed, or has joined or left a network. */
 export type EngineChange = "networks" | "members";
 
 export interface RegistrarOptions {
@@ -271,7 +271,7 @@ export class Registrar {
           this.#options.onChange?.("networks");
           continue;
         }
-        if (event.action === "destroy" || event.action === "disconnect") this.#options.onChange?.("members");
+        if (["destroy", "connect", "disconnect"].includes(event.action)) this.#options.onChange?.("members");
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
         if (event.action === "create" || event.action === "rename") this.#options.onNames?.();
         if (event.action === "create") this.#options.onCreated?.(event.containerId);

@@ -1,0 +1,28 @@
+/**
+ * Finds the stopped containers whose Docker network was removed, as by a prune (https://github.com/docker/compose/issues/5745).
+ * They remember its ID, so they cannot start in the network of the same name that the agent has created since. Pure.
+ */
+import type { Problem } from "../../../base/problems/index.ts";
+import { shellWord, someOf } from "../../../base/text/index.ts";
+import type { EngineNetwork, ListedContainer } from "../../../plugins/index.ts";
+
+/** Returns one problem per network. */
+export function strandedProblems(
+  networks: readonly EngineNetwork[],
+  containers: readonly ListedContainer[],
+): Problem[] {
+  return networks.flatMap(({ id, name = "" }) => {
+    const isStranded = (container: ListedContainer) =>
+      !container.isRunning &&
+      container.networks.some(
+        ({ keys: [key, knownId = id] }) => key === name && ![id, name].includes(knownId),
+      );
+    const names = containers.filter(isStranded).map((each) => each.name);
+    if (names.length === 0) return [];
+    return {
+      code: "docker-network-missing" as const,
+      summary: `stopped containers cannot start, because their Docker network "${name}" was removed and created again: ${someOf(names.toSorted())}`,
+      fix: `remove or recreate them, as with \`docker compose up -d --force-recreate\`; a container without aliases only needs \`docker network connect ${shellWord(name)} CONTAINER\``,
+    };
+  });
+}

@@ -47,7 +47,7 @@ export interface ContainersOptions {
   readonly clock: Clock;
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
-  readonly names: Pick<ContainerNames, "learn">;
+  readonly names: Pick<ContainerNames, "learn" | "hiddenAt">;
   readonly onNames: () => void;
   readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
@@ -56,6 +56,7 @@ export interface ContainersOptions {
   readonly spansHosts: (network: string) => boolean;
   readonly published: Surroundings["published"];
   readonly elsewhere: Surroundings["elsewhere"];
+  readonly holders: Surroundings["holders"];
   readonly isInternal: (network: string) => boolean;
   readonly copiesTraefikLabels: boolean;
   readonly checkScopeOf: CheckAccess["scopeOf"];
@@ -149,6 +150,8 @@ export async function followContainers(
     hasPublicIpv6,
     isEngineDns: dns.isServing,
     isUnnamed: dns.isUnnamed,
+    optionsOf: dns.optionsOf,
+    hiddenAt: (ip: Ip) => names.hiddenAt(ip),
     interfacesOf,
   };
   const rowsOf = (containers: readonly ContainerFacts[]) => [

@@ -6,6 +6,7 @@
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
+import type { NameHolder } from "../../dns/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
 import {
   type Attachment,
@@ -31,6 +32,12 @@ export interface Surroundings {
   readonly published: () => readonly PublishedPort[];
   /** Returns the addresses of other hosts that have the name, as far as they are known without waiting. */
   readonly elsewhere: (name: string, network: string, project: string | undefined) => readonly Ip[];
+  /** Returns the containers of all hosts that have the name, as far as they are known without waiting. */
+  readonly holders: (name: string, network: string) => readonly NameHolder[];
+  /** Returns a public name for which the client with this address has got containers. */
+  readonly hiddenAt: (ip: Ip) => string | undefined;
+  /** Returns the values of `-o` of a Docker network. */
+  readonly optionsOf: (dockerNetwork: string) => Readonly<Record<string, string>>;
   /** Returns true if the agent sees the queries of a container to its own `dns`. */
   readonly isDiverted: (container: ContainerFacts) => boolean;
   readonly hasPublicIpv6: () => boolean;
@@ -53,6 +60,12 @@ interface Difference {
   readonly show?: (container: ContainerFacts) => string;
 }
 
+const optionPrefix = "com.docker.network.";
+const sourceOptions = /^host_ipv[46]$/;
+/** The driver follows or refuses these (plugins/docker/driver/bridge-options.ts), or they only repeat Docker's flags. */
+const handledOptions =
+  /^(driver\.mtu|enable_ipv[46]|bridge\.(host_binding_ipv4|enable_ip_masquerade|enable_icc|inhibit_ipv4|gateway_mode_ipv[46]|trusted_host_interfaces))$/;
+
 const acceptLabel = "heddle.accept";
 const addIpv6 =
   "add an IPv6 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv6 and that subnet";
@@ -63,12 +76,16 @@ const rules: readonly ((containers: Containers, surroundings: Surroundings) => D
   unnamedNetwork,
   mappedHostname,
   localReplicas,
+  otherProject,
+  publicName,
   ipv6Only,
   internalNames,
   interfaceName,
   ownDns,
   ndots,
   hostGateway,
+  outgoingAddress,
+  ignoredOption,
   dockerPort,
   ipv6Clients,
   ipv6Port,
@@ -172,6 +189,68 @@ function localReplicas(containers: Containers, surroundings: Surroundings): Diff
   };
 }
 
+/** Docker's resolver answers first, and knows only this host. Cost: one view per project, network and foreign name. */
+function otherProject(containers: Containers, surroundings: Surroundings): Difference {
+  const projectOf = ({ labels }: ContainerFacts) => labels[composeLabels.project];
+  const misled = (client: ContainerFacts): readonly string[] => {
+    const project = projectOf(client);
+    if (project === undefined) return [];
+    const local = containers.map((each) => ({ each, names: namesKnownTo(client, each) }));
+    const namesOf = (isOwn: boolean) =>
+      new Set(local.flatMap(({ each, names }) => ((projectOf(each) === project) === isOwn ? names : [])));
+    const isOwnElsewhere = (name: string) =>
+      client.attachments.some(({ network }) =>
+        surroundings.holders(name, network).some((each) => each.project === project && !each.isLocal),
+      );
+    const own = namesOf(true);
+    return [...namesOf(false)].filter((name) => !own.has(name) && isOwnElsewhere(name)).toSorted();
+  };
+  // The clients of one project with the same networks get the same answers.
+  const alike = Map.groupBy(
+    spreadAmong(containers, surroundings),
+    (each) => `${projectOf(each)} ${each.networkIds}`,
+  );
+  const found = new Map<ContainerFacts, readonly string[]>();
+  for (const clients of alike.values()) {
+    const names = clients.slice(0, 1).flatMap(misled);
+    for (const client of clients) found.set(client, names);
+  }
+  return {
+    id: "other-project",
+    what: "containers get another project's container of this host for a name that their own project has on another host",
+    containers: containers.filter((each) => found.get(each)?.length),
+    show: (each) => `${each.name} (${someOf(found.get(each) ?? [])})`,
+    cure: "rename one of the two services, or take the other project's container out of the shared network",
+    isProblem: true,
+  };
+}
+
+/** Returns the names by which Docker finds a container for the client, without those that no other project can have. */
+function namesKnownTo(client: ContainerFacts, other: ContainerFacts): readonly string[] {
+  const { id, name, labels, attachments, networkIds = [] } = other;
+  if (!networkIds.some((each) => client.networkIds?.includes(each))) return [];
+  const inFabric = attachments.filter(({ dockerNetwork }) =>
+    client.attachments.some((each) => each.dockerNetwork === dockerNetwork),
+  );
+  // The facts lack the aliases in one of Docker's bridges.
+  const names = [name, labels[composeLabels.service] ?? name, ...inFabric.flatMap((each) => each.names)];
+  const ownPrefix = `${labels[composeLabels.project] ?? ""}-`;
+  return names
+    .map((each) => each.toLowerCase())
+    .filter((each) => each !== id.slice(0, 12) && !each.startsWith(ownPrefix));
+}
+
+function publicName(containers: Containers, { hiddenAt }: Surroundings): Difference {
+  const hiddenFrom = (each: ContainerFacts) => addressesOf(each).flatMap((ip) => hiddenAt(ip) ?? []);
+  return {
+    id: "public-name",
+    what: "containers get other containers for a name that also exists on the Internet",
+    containers: containers.filter((each) => hiddenFrom(each).length > 0),
+    show: (each) => `${each.name} (${someOf(hiddenFrom(each))})`,
+    cure: "if they mean the public name, rename the service or give its address in `extra_hosts`",
+  };
+}
+
 function ipv6Only(containers: Containers, surroundings: Surroundings): Difference {
   const spread = spreadAmong(containers, surroundings);
   const asksHeddle = (each: ContainerFacts) => (each.dns ? !hasOwnDns(each) : surroundings.isEngineDns());
@@ -237,6 +316,41 @@ function hostGateway(containers: Containers, surroundings: Surroundings): Differ
     containers: spreadAmong(containers, surroundings).filter(({ hasHostGateway }) => hasHostGateway),
     cure: "call the services of other hosts by their names, and remove `host-gateway`",
     isProblem: true,
+  };
+}
+
+function outgoingAddress(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    ...withOptions(containers, surroundings, (key) => sourceOptions.test(key)),
+    id: "outgoing-address",
+    what: "containers connect to the outside from another address than their network's option names",
+    cure: "remove the option if the host's own address will do, or move these containers to one of Docker's bridges",
+    isProblem: true,
+  };
+}
+
+function ignoredOption(containers: Containers, surroundings: Surroundings): Difference {
+  return {
+    ...withOptions(containers, surroundings, (key) => !handledOptions.test(key) && !sourceOptions.test(key)),
+    id: "ignored-option",
+    what: "options of Docker's bridge driver have no effect on containers",
+    cure: "remove the option, and check the firewall rules and scripts that rely on it",
+  };
+}
+
+/** @param counts gets the key of an option without Docker's prefix */
+function withOptions(
+  containers: Containers,
+  { optionsOf }: Surroundings,
+  counts: (key: string) => boolean,
+): Pick<Difference, "containers" | "show"> {
+  const keysOf = ({ attachments }: ContainerFacts) =>
+    attachments
+      .flatMap(({ dockerNetwork = "" }) => Object.keys(optionsOf(dockerNetwork)))
+      .filter((key) => key.startsWith(optionPrefix) && counts(key.slice(optionPrefix.length)));
+  return {
+    containers: containers.filter((each) => keysOf(each).length > 0),
+    show: (each) => `${each.name} (${someOf([...new Set(keysOf(each))])})`,
   };
 }
 

@@ -11,6 +11,7 @@ import {
   cutOffFromDns,
   EngineBridges,
   type EngineClient,
+  type EngineNetwork,
   isIpv6Only,
   networkOption,
   otherResolvers,
@@ -29,6 +30,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   let known = new Set<string>();
   let lans = new Map<string, string>();
   let unnamed = new Set<string | undefined>();
+  let options = new Map<string | undefined, EngineNetwork["options"]>();
   let defaultBridgeId: string | undefined;
   let dockerBridges: NonNullable<HostUses["dockerBridges"]> = [];
   const ending = new AbortController();
@@ -56,6 +58,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
           .filter(({ composeOptions }) => composeOptions && !composeOptions[networkOption])
           .map(({ name }) => name),
       );
+      options = new Map(networks.map((each) => [each.name, each.options]));
       known = new Set(networks.map(({ id }) => id));
     },
   });
@@ -82,6 +85,8 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
     isServing,
     /** Returns true for a Docker network of Compose that names no network of the fabric. */
     isUnnamed: (dockerNetwork: string) => unnamed.has(dockerNetwork),
+    /** Returns the values of `-o`. */
+    optionsOf: (dockerNetwork: string) => options.get(dockerNetwork) ?? {},
     /** Call it without an ID after each new connection to the engine. */
     noteNetwork(id?: string): void {
       bridges.noteJoin();

@@ -147,6 +147,12 @@ export const registrarPart = agentPart({
           found.catch(() => undefined);
           return [];
         },
+        holders(name, network) {
+          const found = needed.catalog.holders(name, network.toLowerCase(), node.name);
+          if (!(found instanceof Promise)) return found;
+          found.catch(() => undefined);
+          return [];
+        },
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
         copiesTraefikLabels: options.dockerTags === "traefik",
         checkScopeOf: () => options.containerChecks ?? "own",

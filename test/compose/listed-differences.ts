@@ -6,8 +6,18 @@ import { projectRoot } from "../rules/source-files.ts";
 /** The row that occurs in every case, but only with some versions of Docker. */
 export const mappedHostname = "mapped-hostname";
 
-/** The rows that need certain versions of Docker. The tests `docker-recent-options` and `container-names` have them, and carry out the cures. */
-export const ofSomeVersions: readonly string[] = ["ipv6-only", "interface-name", "internal-names"];
+/**
+ * The rows that need certain versions of Docker, a second project, or a view from outside. The tests `docker-recent-options`
+ * and `container-names` have them, and carry out the cures.
+ */
+export const ofOtherTests: readonly string[] = [
+  "ipv6-only",
+  "interface-name",
+  "internal-names",
+  "other-project",
+  "outgoing-address",
+  "ignored-option",
+];
 
 /** The differences that any file with a published port has. No case needs to expect them. */
 export const commonDifferences = [

@@ -59,6 +59,10 @@ function run(host: Host, name: string, network: string, ...more: readonly string
   docker(host, "run", "-d", ...options, image, "/bin/sleep", "3600");
 }
 
+function differences(): string {
+  return componentsOf(h1).find(({ name }) => name === "docker differences")?.summary ?? "";
+}
+
 beforeAll(async () => {
   await fabric.startServer();
   await Promise.all(
@@ -224,6 +228,52 @@ describe("inside a container", () => {
     await waitFor("the name or a report", () => finds() || isReported());
     docker(h1, "network", "connect", "back", "shut-in");
     await expect.poll(() => [finds(), isReported()]).toEqual([true, false]);
+  });
+
+  test.each([
+    ["one of Heddle's networks", "back"],
+    ["one of Docker's bridges", "proxy"],
+  ])("the status names a container that another project's service misleads in %s", async (_, shared) => {
+    if (shared === "proxy") docker(h1, "network", "create", shared);
+    const service = (host: Host, project: string, name: string, network: string) => {
+      const labels = [`project=${project}`, `service=${name}`].map(
+        (each) => `--label=com.docker.compose.${each}`,
+      );
+      run(host, `${project}-${name}-1`, network, `--network-alias=${name}`, ...labels);
+    };
+    service(h1, "blog", "front", "shop");
+    docker(h1, "network", "connect", shared, "blog-front-1");
+    service(h2, "blog", "app", "shop");
+    service(h1, "wiki", "app", shared);
+    await expect.poll(differences).toMatch(/another project's container .*: blog-front-1 \(app\)/);
+    expect(lookUp(h1, "blog-front-1", "app")).toEqual([addressOf(h1, "wiki-app-1", shared)]);
+
+    docker(h1, "network", "disconnect", shared, "wiki-app-1");
+    await expect.poll(differences).not.toContain("blog-front-1");
+    expect(lookUp(h1, "blog-front-1", "app")).toEqual([addressOf(h2, "blog-app-1", "shop")]);
+    docker(h1, "rm", "-f", "blog-front-1", "wiki-app-1");
+    docker(h2, "rm", "-f", "blog-app-1");
+  });
+
+  test("the status names a container whose network has options without effect, until they are removed", async () => {
+    fabric.ask(h1, "network", "create", "mail", "--pool", "10.12.0.0/16");
+    const start = (...options: readonly string[]) => {
+      const flags = options.map((each) => `--opt=com.docker.network.${each}`);
+      docker(h1, ...createNetwork, "--subnet=10.12.0.0/16", "--opt=heddle.network=mail", ...flags, "mail");
+      run(h1, "postfix", "mail");
+    };
+    start("host_ipv4=10.77.1.99", "bridge.name=br-mail", "bridge.enable_icc=true");
+    await expect.poll(differences).toMatch(/another address .*: postfix \(com.docker.network.host_ipv4\)/);
+    expect(differences()).toMatch(/no effect on containers: postfix \(com.docker.network.bridge.name\)/);
+
+    docker(h1, "rm", "-f", "postfix");
+    docker(h1, "network", "rm", "mail");
+    start("bridge.enable_icc=true");
+    await waitFor(
+      "its name",
+      () => lookUp(h1, "asker", "postfix.mail.docker.heddle").length === 1 || undefined,
+    );
+    await expect.poll(differences).not.toContain("postfix");
   });
 
   test("no list of services shows the names", () => {

@@ -1,7 +1,7 @@
 /**
  * The options of Docker's own drivers that restrict access. A Compose file keeps them when its driver changes, so Heddle
  * follows or refuses each one. It also follows those that open a network to routed clients. Harmless options, such as
- * `bridge.name`, have no effect. Pure.
+ * `bridge.name`, have no effect, which features/docker/differences.ts reports. Pure.
  *
  * Source: https://docs.docker.com/engine/network/port-publishing/
  */

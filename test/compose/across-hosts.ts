@@ -29,7 +29,7 @@ export function fabricNetworks(
     }));
     const has = (sign: string) => given.some(({ cidr }) => cidr.includes(sign));
     return {
-      name: key === "default" ? project.name : `${project.name}-${key}`.toLowerCase().replace(/\W|_/g, "-"),
+      name: fabricName(project, key),
       pools: [
         ...(has(".") ? [] : [{ cidr: `10.${100 + number}.0.0/16` }]),
         ...given,
@@ -64,6 +64,23 @@ export function acrossHosts(project: Project, inFabric: Readonly<Record<string, 
       inFabric[key] && !network.external ? withDriver(network, inFabric[key]) : network,
     ),
   };
+}
+
+/**
+ * Replaces each network by the manual's block for a network that exists already, with Heddle's name. On plain Docker, that is a
+ * network of `docker network create`.
+ */
+export function withExternalNetworks(given: ComposeCase): ComposeCase {
+  const { project } = given;
+  const networks = mapValues(project.networks, (_, key) => ({
+    name: fabricName(project, key),
+    external: true,
+  }));
+  return { ...given, project: { ...project, networks } };
+}
+
+function fabricName({ name }: Project, key: string): string {
+  return key === "default" ? name : `${name}-${key}`.toLowerCase().replace(/\W|_/g, "-");
 }
 
 function withExternalLinks({ links = [], external_links = [], ...service }: Service): Service {

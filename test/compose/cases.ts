@@ -1,10 +1,18 @@
-/** Makes a test of each file in `cases/` whose name has a prefix. The tests of one prefix share a laboratory. */
+/** Makes a test of each file in `cases/` whose name has one of the prefixes. These tests share a laboratory. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { CacheEntry } from "../lab/cache.ts";
-import { Comparison } from "./comparison.ts";
+import { Comparison, type ComparisonOptions } from "./comparison.ts";
 import { readCase } from "./compose-case.ts";
+
+/** The prefixes of the cases that have one network without settings. */
+export const ofDefaultNetwork = [
+  "default-",
+  "compose-names",
+  "compose-commands",
+  "compose-hosts",
+  "compose-outside-names",
+];
 
 export function casePaths(prefix = ""): string[] {
   const folder = join(import.meta.dirname, "cases");
@@ -13,12 +21,11 @@ export function casePaths(prefix = ""): string[] {
     .map((name) => join(folder, name));
 }
 
-/** `release` is the Docker of all hosts, instead of Debian's. */
-export function testCases(prefix: string, release?: CacheEntry): void {
-  const comparison = new Comparison(release);
+export function testCases(prefixes: readonly string[], options?: ComparisonOptions): void {
+  const comparison = new Comparison(options);
   beforeAll(() => comparison.start());
   afterAll(() => comparison.dispose());
-  for (const path of casePaths(prefix))
+  for (const path of prefixes.flatMap((prefix) => casePaths(prefix)))
     test(`${path.replace(/.*\//, "")} means the same on two hosts as on one`, async () => {
       const { complaints, status } = await comparison.compare(readCase(path));
       expect(complaints, status.join("\n")).toEqual([]);

@@ -6,7 +6,8 @@
  * The three engines start once, and the cases run one after the other. The plain engine has a laboratory of its own, with
  * its own name server outside, so both deployments can wait for their timeouts at the same time.
  */
-import { symlinkSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import type { ComponentStatus } from "../../api/index.ts";
@@ -17,7 +18,13 @@ import { Engine } from "../lab/engine.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
 import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
-import { acrossHosts, fabricNetworks, hostsOf } from "./across-hosts.ts";
+import {
+  acrossHosts,
+  type FabricNetwork,
+  fabricNetworks,
+  hostsOf,
+  withExternalNetworks,
+} from "./across-hosts.ts";
 import { type ComposeCase, mapValues } from "./compose-case.ts";
 import { allEnded, Deployment } from "./deployment.ts";
 import { judge, type Observed } from "./judge.ts";
@@ -47,7 +54,26 @@ const outsideRecords = [
   `address=/example.test/${outsideServer(3)[0]}`,
   "txt-record=s3.example.test,outside",
   "mx-host=s3.example.test",
+  // The names of cases/compose-outside-names.yaml.
+  ...["site-db.corp.example.org", "site-web", "tasks.example.org", "tasks.app"].map(
+    (name) => `host-record=${name},${outsideServer(4)[0]}`,
+  ),
+  ...["tasks.lan", "web.site", "nas.corp.example.org"].map((name) => `host-record=${name},192.168.0.4`),
+  "txt-record=lan,outside",
+  "ptr-record=11.2.77.10.in-addr.arpa,h2.corp.example.org",
 ];
+
+/**
+ * The creator of the networks: Compose with Heddle's drivers, `heddle network create --docker`, or `heddle tenant add --docker`.
+ * The commands get no other option, so their cases have one network without settings.
+ */
+export type Creator = "compose" | "network" | "tenant";
+
+export interface ComparisonOptions {
+  /** The Docker of all hosts, instead of Debian's. */
+  readonly release?: CacheEntry;
+  readonly creator?: Creator;
+}
 
 export class Comparison {
   readonly #plainLab = new Lab();
@@ -55,9 +81,11 @@ export class Comparison {
   readonly #plain: Engine;
   readonly #engines: readonly Engine[];
   readonly #outside = new Map<Lab, OutsideNames>();
+  readonly #creator: Creator;
   #networkCount = 0;
 
-  constructor(release?: CacheEntry) {
+  constructor({ release, creator = "compose" }: ComparisonOptions = {}) {
+    this.#creator = creator;
     this.#fabric = new DockerFabric(2, engineFlags("169.254.1.1"), release);
     this.#plain = new Engine(this.#plainLab.addHost("plain", 1), {
       flags: engineFlags(outsideDns),
@@ -70,7 +98,7 @@ export class Comparison {
     const { lab, fabric } = this.#fabric;
     for (const each of [this.#plainLab, lab])
       this.#outside.set(each, await OutsideNames.start(each, outsideRecords));
-    await fabric.startServer();
+    await fabric.startServer(...(this.#creator === "tenant" ? this.#turnOnAcls() : []));
     const agents = this.#engines.map(({ host, socketPath, pluginDir }) => {
       const docker = ["--docker", socketPath, "--docker-plugin-dir", pluginDir, "--docker-tags", "traefik"];
       return fabric.startAgent(host, ...docker, "--upstream", outsideDns);
@@ -86,9 +114,10 @@ export class Comparison {
 
   /** @param onStep learns the new complaints of each step */
   async compare(
-    first: ComposeCase,
+    written: ComposeCase,
     onStep?: (step: string, complaints: readonly string[]) => void,
   ): Promise<Outcome> {
+    const first = this.#creator === "compose" ? written : withExternalNetworks(written);
     const { deployments, write } = await this.#prepare(first);
     /** The step after which each complaint arose. */
     const complaints = new Map<string, string>();
@@ -134,8 +163,27 @@ export class Comparison {
     await this.#fabric.dispose();
   }
 
-  /** Creates the networks that must exist before `up`. Returns the plain deployment and Heddle's, and the writer of their files. */
-  async #prepare(given: ComposeCase) {
+  /** Tenants need ACLs that deny by default. Returns the options of the server. */
+  #turnOnAcls(): readonly string[] {
+    const token = randomUUID();
+    const file = join(this.#fabric.lab.directory, "initial-token");
+    writeFileSync(file, token, { mode: 0o600 });
+    for (const host of this.#fabric.hosts) host.token = token;
+    return ["--acl", "deny", "--acl-initial-token-file", file];
+  }
+
+  /** The agents create the Docker networks, so the file needs no change. */
+  #createByCommand({ project }: ComposeCase): Record<string, FabricNetwork> {
+    const command = this.#creator === "tenant" ? ["tenant", "add"] : ["network", "create"];
+    for (const { name } of Object.values(project.networks)) {
+      this.#fabric.fabric.ask(this.#fabric.host(0), ...command, name, "--docker");
+      this.#plain.docker("network", "create", name);
+    }
+    return {};
+  }
+
+  /** Creates Heddle's networks, and the Docker networks that must exist before `up`. */
+  async #createForCompose(given: ComposeCase): Promise<Record<string, FabricNetwork>> {
     const { project } = given;
     const inFabric = fabricNetworks(given, () => ++this.#networkCount);
     for (const body of Object.values(inFabric)) askApi(this.#fabric.host(0), "networks", { body });
@@ -147,6 +195,13 @@ export class Comparison {
       for (const engine of this.#engines)
         engine.docker(...(inFabric[key] ? [...createNetwork, option] : ["network", "create"]), name);
     }
+    return inFabric;
+  }
+
+  /** Returns the plain deployment and Heddle's, and the writer of their files. */
+  async #prepare(given: ComposeCase) {
+    const inFabric =
+      this.#creator === "compose" ? await this.#createForCompose(given) : this.#createByCommand(given);
     const plain = new Deployment([this.#plain], () => [0]);
     const heddle = new Deployment(this.#engines, (name) => hostsOf(given, name));
     const write = ({ project }: ComposeCase) => {
@@ -187,8 +242,10 @@ export class Comparison {
       outsider: lab.router,
       program: join(this.#fabric.lab.directory, "stand-in/musl"),
     });
-    // Addresses and IDs differ between the deployments.
-    const sent = outside?.asked.slice(before).filter((name) => !/\.arpa$|-run-|^[\da-f]{12}\b/.test(name));
+    // Addresses and IDs differ between the deployments, and a question for a wildcard contains no container's name.
+    const sent = outside?.asked
+      .slice(before)
+      .filter((name) => !/\.arpa$|^\*|-run-|^[\da-f]{12}\b/.test(name));
     return { seen, sentOutside: new Set(sent), kept: deployment.keptAddresses() };
   }
 

@@ -21,6 +21,10 @@ const settingsSchema = z.strictObject({
   bridges: texts,
   /** Names to look up, beside all that the file gives. Those below `example.test` also exist outside. */
   names: texts,
+  /** Addresses to look up, beside those of the containers. */
+  addresses: texts,
+  /** Services before which each container runs HAProxy and nginx (first-address.ts). */
+  backends: texts,
   /** URLs to request from Traefik, beside one per router. */
   requests: texts,
   /** Compares only Traefik's routes, and not what the containers resolve and reach. */

@@ -11,6 +11,7 @@ export interface RunningContainer {
   readonly service: string;
   readonly engine: Engine;
   readonly pid: number;
+  readonly resolvConf: string;
   readonly name: string;
   readonly shortId: string;
   /** By a label such as `web-1@back`, or `web-1@back/6` for IPv6. */
@@ -24,6 +25,7 @@ export interface RunningContainer {
 interface Inspection {
   readonly Id: string;
   readonly Name: string;
+  readonly ResolvConfPath: string;
   readonly Created: string;
   readonly State: { readonly Pid: number };
   readonly Config: { readonly Labels: Readonly<Record<string, string>> };
@@ -91,44 +93,47 @@ export class Deployment {
   containers(): RunningContainer[] {
     const counts = new Map<string, number>();
     const containers = this.engines.flatMap((engine) =>
-      inspectAll(engine).map(({ Id, Name, State, Config, NetworkSettings: { Networks, Ports } }) => {
-        const service = Config.Labels["com.docker.compose.service"] ?? "";
-        const kind = Config.Labels["com.docker.compose.oneoff"] === "True" ? `${service}-run` : service;
-        counts.set(kind, (counts.get(kind) ?? 0) + 1);
-        const label = `${kind}-${counts.get(kind)}`;
-        const networks = Object.entries(Networks);
-        const addresses = networks.flatMap(([network, { IPAddress, GlobalIPv6Address }]) => [
-          [`${label}@${network}`, IPAddress] as const,
-          [`${label}@${network}/6`, GlobalIPv6Address] as const,
-        ]);
-        return {
-          label,
-          service,
-          engine,
-          pid: State.Pid,
-          name: Name.slice(1),
-          shortId: Id.slice(0, 12),
-          addresses: new Map(addresses.filter(([, ip]) => ip)),
-          gateways: networks
-            .flatMap(([, { Gateway, IPv6Gateway }]) => [Gateway, IPv6Gateway])
-            .filter(Boolean),
-          macs: Object.fromEntries(networks.map(([network, { MacAddress }]) => [network, MacAddress])),
-          shownPorts: Object.fromEntries(
-            Object.entries(Ports ?? {}).map(([port, at]) => [port, at?.[0]?.HostPort]),
-          ),
-        };
-      }),
+      inspectAll(engine).map(
+        ({ Id, Name, ResolvConfPath, State, Config, NetworkSettings: { Networks, Ports } }) => {
+          const service = Config.Labels["com.docker.compose.service"] ?? "";
+          const kind = Config.Labels["com.docker.compose.oneoff"] === "True" ? `${service}-run` : service;
+          counts.set(kind, (counts.get(kind) ?? 0) + 1);
+          const label = `${kind}-${counts.get(kind)}`;
+          const networks = Object.entries(Networks);
+          const addresses = networks.flatMap(([network, { IPAddress, GlobalIPv6Address }]) => [
+            [`${label}@${network}`, IPAddress] as const,
+            [`${label}@${network}/6`, GlobalIPv6Address] as const,
+          ]);
+          return {
+            label,
+            service,
+            engine,
+            pid: State.Pid,
+            resolvConf: ResolvConfPath,
+            name: Name.slice(1),
+            shortId: Id.slice(0, 12),
+            addresses: new Map(addresses.filter(([, ip]) => ip)),
+            gateways: networks
+              .flatMap(([, { Gateway, IPv6Gateway }]) => [Gateway, IPv6Gateway])
+              .filter(Boolean),
+            macs: Object.fromEntries(networks.map(([network, { MacAddress }]) => [network, MacAddress])),
+            shownPorts: Object.fromEntries(
+              Object.entries(Ports ?? {}).map(([port, at]) => [port, at?.[0]?.HostPort]),
+            ),
+          };
+        },
+      ),
     );
     const lasting = containers.filter(({ label, service }) => !label.startsWith(`${service}-run-`));
     this.#latest = new Map(lasting.flatMap(({ addresses }) => [...addresses]));
     return containers;
   }
 
-  /** Removes all containers and networks of the engines. */
+  /** Removes all containers of the engines, and the networks that no agent has created. */
   async remove(): Promise<void> {
     const removals = this.engines.map(async (engine) => {
       await engine.dockerAsync("rm", "--force", ...engine.docker("ps", "--all", "--quiet").split("\n"));
-      await engine.dockerAsync("network", "prune", "--force");
+      await engine.dockerAsync("network", "prune", "--force", "--filter=label!=heddle.managed");
     });
     await Promise.all(removals);
   }

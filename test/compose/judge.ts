@@ -63,6 +63,9 @@ export function judge(
           name.startsWith(given.isCured ? "docker" : "docker differences") && state !== "ok",
       )
       .map(({ summary }) => `the status has a problem: ${summary}`),
+    ...[...plain.seen].flatMap(([sentence, text]) =>
+      / gets from /.test(sentence) && !text.includes(" port ") ? `${sentence}: ${text} on plain Docker` : [],
+    ),
     // Two proxies that have not started yet would be equal.
     ...(plain.seen.has("Traefik") ? ["Traefik does not answer on plain Docker"] : []),
   ];

@@ -2,4 +2,4 @@
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { testCases } from "./cases.ts";
 
-testCases("life-", compiledDocker);
+testCases(["life-"], { release: compiledDocker });

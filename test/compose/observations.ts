@@ -7,6 +7,7 @@ import type { Host } from "../lab/host.ts";
 import { outsideServer } from "../lab/outside-names.ts";
 import { type ComposeCase, ownPort } from "./compose-case.ts";
 import type { Deployment, RunningContainer } from "./deployment.ts";
+import { askProxies } from "./first-address.ts";
 import type { Port, Service } from "./project.ts";
 import { ask, libraries } from "./stand-in.ts";
 import { isProxy, observeTraefik } from "./traefik.ts";
@@ -84,7 +85,13 @@ export async function observe(
     for (const [network, mac] of Object.entries(container.macs))
       if (JSON.stringify(serviceOf(container)).includes(`"${mac}"`) && mac)
         seen.set(`${label} in ${network} has`, mac);
+    const throughProxies = async (backend: string) => {
+      // Any replica may be the first.
+      for (const [proxy, answer] of await askProxies(container, backend, ownPort(project, backend)))
+        seen.set(`${proxy} in ${label} gets from ${backend}`, withLabels(answer).replace(/-\d+@/, "@"));
+    };
     return [
+      ...given.backends.map(throughProxies),
       ...libraries.map((library) =>
         record([...inside, `/${library}`], asked, (words) => `${label} resolves ${words} with ${library}`),
       ),
@@ -136,7 +143,10 @@ function labeller(
     );
 }
 
-function lookupsOf({ project, names }: ComposeCase, containers: readonly RunningContainer[]): Questions {
+function lookupsOf(
+  { project, names, addresses }: ComposeCase,
+  containers: readonly RunningContainer[],
+): Questions {
   const ofServices = Object.entries(project.services).flatMap(([name, service]) =>
     isProxy(service) ? [] : namesOf(name, service),
   );
@@ -148,6 +158,7 @@ function lookupsOf({ project, names }: ComposeCase, containers: readonly Running
   const plain = new Set([...ofServices, ...qualified, ...names, "api.example.org", "missing"]);
   return [
     ...plain.values().map((name) => [name, `name/${name}`] as const),
+    ...addresses.map((ip) => [`the address ${ip}`, `address/${ip}`] as const),
     ...names.flatMap((name) =>
       Object.entries(recordTypes).map(
         ([type, number]) => [`${type} of ${name}`, `record/${name}/${number}`] as const,

@@ -3,7 +3,8 @@
  *
  *   serve SERVICE PORT...   answers HTTP on each TCP port, and any datagram on each UDP port, with
  *                           "SERVICE at ADDRESS port PORT PATH", where the address is the one that was called.
- *                           For the path /source, and for a datagram, " from ADDRESS" follows
+ *                           For the path /source, and for a datagram, " from ADDRESS" follows.
+ *                           With the variable ONLY_IPV4, it listens on 0.0.0.0, as most images do
  *   ask QUESTION...         prints "QUESTION<tab>ANSWER" for each, in any order. A question is name/NAME,
  *                           address/IP, record/NAME/TYPE, tcp/IP/PORT or udp/IP/PORT
  */
@@ -59,6 +60,7 @@ static void *serve_udp(void *socket) {
 
 static void listen_on(int port, int type, void *(*serve)(void *)) {
   struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+  if (getenv("ONLY_IPV4")) inet_pton(AF_INET6, "::ffff:0.0.0.0", &any.sin6_addr);
   long fd = socket(AF_INET6, type, 0);
   pthread_t thread;
   if (bind(fd, (struct sockaddr *)&any, sizeof any) != 0) return;

@@ -1,4 +1,4 @@
 /** With Heddle's catalog, Traefik has the routes that its Docker provider makes on one host. */
 import { testCases } from "./cases.ts";
 
-testCases("traefik-");
+testCases(["traefik-"]);

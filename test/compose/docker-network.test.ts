@@ -1,0 +1,4 @@
+/** A network of `heddle network create --docker` with default settings behaves like one of `docker network create`. */
+import { ofDefaultNetwork, testCases } from "./cases.ts";
+
+testCases(ofDefaultNetwork, { creator: "network" });

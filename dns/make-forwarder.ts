@@ -44,7 +44,8 @@ export class Forwarders {
   }
 
   stats(): ForwarderStats {
-    const [usual, other] = [this.#usual.stats(), this.#other?.forwarder.stats()];
+    const usual = this.#usual.stats();
+    const other = this.#other?.forwarder.stats();
     if (!other) return usual;
     const counters = ["asked", "cacheHits", "stale", "failed", "inflight", "cached"] as const;
     const failing = [...(usual.failing ?? []), ...(other.failing ?? [])];

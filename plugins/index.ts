@@ -24,6 +24,7 @@ export type { ListedContainer } from "./docker/engine/listed-container.ts";
 export type { EngineNetwork } from "./docker/engine/network.ts";
 export { EngineBridges } from "./docker/engine-dns/bridges.ts";
 export {
+  configuredServers,
   type EngineProcess,
   engineBridgeDefaults,
   engineConfigPath,

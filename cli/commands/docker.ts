@@ -65,7 +65,7 @@ export async function sideEffectsOf(
   const others = after.slice(1).join(" ");
   if (kind === "write" && others)
     effects.push(
-      `${others} stay in the list, and Alpine on the default bridge asks all servers at once, so it can miss the fabric's names; give them to the agent with --upstream, and remove them from the file`,
+      `the list keeps ${others}, and Alpine on the default bridge asks all servers at once, so it can miss the fabric's names; give them to the agent with --upstream, and remove them from the file`,
     );
   const lans = engine ? await lanNetworks(engineSocket(engine)) : [];
   if (lans.length > 0)

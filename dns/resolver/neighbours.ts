@@ -23,7 +23,7 @@ export interface Neighbours {
   onHidden?(client: Ip, name: string): void;
 }
 
-/** The state of a name without Heddle. `public`: it exists only on the Internet, and not by a search domain. */
+/** The state of a name without Heddle. `public`: it exists, but in a domain that a stranger may own. */
 export type OutsideName = "missing" | "exists" | "public";
 
 /** Looks up the name of one query outside. Every call has the same result, and none rejects. */

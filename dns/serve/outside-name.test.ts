@@ -13,7 +13,7 @@ const addresses: Readonly<Record<string, string>> = {
   "www.corp.example": "198.51.100.4",
   "tasks.lan": "192.168.0.5",
   "tasks.app": "198.51.100.5",
-  "tasks.parked": "127.0.0.1",
+  "tasks.shop": "192.168.0.6",
 };
 
 async function find(name: string, more: { guard?: LookupGuard; mayForward?: () => boolean } = {}) {
@@ -23,7 +23,7 @@ async function find(name: string, more: { guard?: LookupGuard; mayForward?: () =
     asked.push(name);
     if (name.startsWith("silent")) await new Promise(() => {});
     if (name.startsWith("failing")) throw new Error("no server answers");
-    const text = name.endsWith(".wild.example") ? "198.51.100.9" : addresses[name];
+    const text = name.endsWith(".wild.example") ? `198.51.100.${asked.length}` : addresses[name];
     const records = text && type === typeNumbers.A ? [{ kind: "A", address: parseIp(text) }] : [];
     const answers = records.map((data) => ({ name, class: 1, ttlSeconds: 60, data }));
     return {
@@ -50,10 +50,10 @@ test.each([
   ["NAS", "exists", "a search domain finds it"],
   ["www", "exists", "a search domain finds it, whatever its address"],
   ["nas.first.example", "exists", "a later search domain finds it"],
-  ["tasks.lan", "exists", "it has a private address"],
-  ["tasks.app", "public", "it has a public address"],
-  ["tasks.parked", "public", "loopback is not the LAN"],
-  ["shop-db", "missing", "only a wildcard answers"],
+  ["tasks.lan", "exists", "its domain is private"],
+  ["tasks.app", "public", "anybody can register it"],
+  ["tasks.shop", "public", "its owner chooses the private address"],
+  ["shop-db", "missing", "only a wildcard answers, with changing addresses"],
   ["silent", "missing", "no server answers in time"],
   ["failing", "missing", "the servers fail"],
 ])("findOutsideName() says of %s: %s, because %s", async (name, verdict) => {

@@ -3,13 +3,14 @@
  * search domains. The resolver asks only before it would hide or delay such an answer
  * (docs/reference/dns.md#names-that-a-container-gets).
  *
- * A name that only a wildcard answers (RFC 4592) does not count, because one `*.example.com` among the search domains would
- * otherwise take every name away.
+ * A name in a domain with a wildcard (RFC 4592) does not count, because one `*.example.com` among the search domains would
+ * otherwise take every name away. The addresses decide nothing: a wildcard's may change with each query, and the owner of a
+ * public name chooses them.
  *
  * Cost: two queries per name that the client itself would try, and two more for one that exists, all through the forwarder's
  * cache.
  */
-import { type Ip, isLoopback, isPublicIp } from "../../base/addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { hiddenTypes } from "../resolver/neighbour-addresses.ts";
 import type { OutsideName } from "../resolver/neighbours.ts";
@@ -40,6 +41,9 @@ interface Sources {
 
 const { A, AAAA } = typeNumbers;
 
+/** Nobody can register a name below these (RFC 6761, RFC 6762 appendix G, RFC 8375). */
+const privateDomains = "corp home home.arpa internal intranet lan local localdomain private test".split(" ");
+
 /** Never rejects. A server that fails or is late counts as one that lacks the name. */
 export async function findOutsideName(
   sources: Sources,
@@ -58,12 +62,9 @@ export async function findOutsideName(
     // systemd-resolved would search the LAN for seconds.
     (name.includes(".") || !forwarder.asksResolved(name)) &&
     (await guard?.judge(client, name)) !== "refused";
-  /** Returns the addresses of a name, and the aliases that lead to them. */
-  const targetsOf = async (name: string) => {
-    const settled = await Promise.allSettled([A, AAAA].map((type) => ask(name, type)));
-    const all = settled.flatMap((each) => (each.status === "fulfilled" ? readAnswer(each.value, name) : []));
-    const ips = all.flatMap(({ addresses }) => addresses.map(({ ip }) => ip));
-    return { ips, all: [...ips, ...all.flatMap(({ aliases }) => aliases.map((each) => each.name))] };
+  const hasAddress = async (name: string) => {
+    const answers = await Promise.all([A, AAAA].map((type) => ask(name, type)));
+    return answers.some((message) => readAnswer(message, name).addresses.length > 0);
   };
   const name = lowerName(question.name);
   // These types must all agree on whose name it is.
@@ -74,12 +75,10 @@ export async function findOutsideName(
       const { rcode, answers } = await ask(candidate, question.type);
       return rcode === rcodes.NOERROR && answers.length > 0 ? "exists" : "missing";
     }
-    const { ips, all } = await targetsOf(candidate);
-    if (ips.length === 0) return "missing";
-    const wildcard = await targetsOf(candidate.replace(/^[^.]+/, "*"));
-    if (wildcard.all.some((each) => all.includes(each))) return "missing";
-    const isOfLan = ips.every((ip) => !isPublicIp(ip) && !isLoopback(ip));
-    return isOfLan || candidate !== name || !name.includes(".") ? "exists" : "public";
+    if (!(await hasAddress(candidate)) || (await hasAddress(candidate.replace(/^[^.]+/, "*"))))
+      return "missing";
+    const isOfSite = [...domains, ...privateDomains].some((domain) => candidate.endsWith(`.${domain}`));
+    return isOfSite || !candidate.includes(".") ? "exists" : "public";
   };
   const domains = isByAddress ? ((await searchDomainsOf?.(client)) ?? []) : [];
   let isAwaited = true;

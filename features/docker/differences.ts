@@ -244,7 +244,7 @@ function publicName(containers: Containers, { hiddenAt }: Surroundings): Differe
   const hiddenFrom = (each: ContainerFacts) => addressesOf(each).flatMap((ip) => hiddenAt(ip) ?? []);
   return {
     id: "public-name",
-    what: "containers get other containers for a name that also exists on the Internet",
+    what: "containers get other containers for a name that also exists in a public domain",
     containers: containers.filter((each) => hiddenFrom(each).length > 0),
     show: (each) => `${each.name} (${someOf(hiddenFrom(each))})`,
     cure: "if they mean the public name, rename the service or give its address in `extra_hosts`",

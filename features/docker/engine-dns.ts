@@ -8,6 +8,7 @@ import type { HostUses } from "../../host/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import {
   type ContainerFacts,
+  configuredServers,
   cutOffFromDns,
   EngineBridges,
   type EngineClient,
@@ -69,8 +70,13 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   /** Absent until the engine is reached or its containers ask, so that a host without Docker pays nothing. */
   let setting: ReturnType<typeof watchResolver> | undefined;
   const isServing = () => ["heddle", "pending"].includes(setting?.()?.resolver ?? "");
-  const further = () =>
-    (setting?.()?.servers ?? []).filter((each) => each !== gateway4 && isIp(each)).map(parseIp);
+  let lastServers: readonly string[] | undefined;
+  /** Running containers keep their servers while the engine is stopped, or its file has a mistake. */
+  const further = () => {
+    lastServers = setting?.()?.servers ?? lastServers ?? configuredServers();
+    const [first, ...others] = lastServers;
+    return first === gateway4 ? others.filter((each) => each !== gateway4 && isIp(each)).map(parseIp) : [];
+  };
   return {
     bridges,
     guests: {
@@ -79,7 +85,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       servers() {
         // At a boot, containers ask before the engine serves its API.
         setting ??= watchResolver(clock);
-        return isServing() ? further() : [];
+        return further();
       },
     },
     isServing,

@@ -1,5 +1,5 @@
 /** Networks of a declaration that have no `pools`. The record of the set stores the drawn pools like written ones. */
-import type { Cidr } from "../../../base/addr/index.ts";
+import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { defineNetwork, familiesToDraw, type NetworkRecord } from "../../../ipam/index.ts";
@@ -33,7 +33,7 @@ export function declaredNetwork({ tenant, pools, ipv6, ...entry }: Entry<"networ
 
 /**
  * Gives each network without pools those that it has in the fabric, else those in the stored set, else free ones. Returns
- * the members for which it has drawn. @throws IPAM_POOL_EXHAUSTED, CONTROL_LIMIT
+ * the members for which it has drawn. @throws IPAM_NETWORK_INVALID, IPAM_POOL_EXHAUSTED, CONTROL_LIMIT
  */
 export async function fillPools(
   fabric: Pick<DeclarationHost["fabric"], "networks" | "drawPools">,
@@ -51,6 +51,11 @@ export async function fillPools(
   for (const member of lacking) {
     const spec = specOf(member);
     const families = familiesToDraw(spec);
+    if (spec.ipv6 === false && spec.pools.some(({ cidr }) => cidrFamily(cidr) === 6))
+      throw new FabricError(
+        "IPAM_NETWORK_INVALID",
+        `declare network ${JSON.stringify(spec.name)}: it has an IPv6 pool, which cannot be removed; remove the field ipv6, or declare a network with another name`,
+      );
     delete spec.ipv6;
     if (families.length === 0) continue;
     const avoided = networksIn(members).flatMap((each): Cidr[] => specOf(each).pools.map(({ cidr }) => cidr));

@@ -241,9 +241,11 @@ export class Planner {
       return before && shownOf(kind, before, "(secret)");
     });
     const drawnNames = new Set([...drawn].map(({ name }) => name));
+    const withDrawn = (kept: unknown) =>
+      Array.isArray(kept) ? [...kept, "(drawn by the apply)"] : "(drawn by the apply)";
     const planned = steps.map((step) =>
       step.kind === this.#kinds.networks.title && drawnNames.has(step.name)
-        ? { ...step, after: { ...step.after, pools: "(drawn by the apply)" } }
+        ? { ...step, after: { ...step.after, pools: withDrawn(step.before?.["pools"]) } }
         : step,
     );
     const id = hash("sha256", JSON.stringify([set, planned, unseen.flat()])).slice(0, 12);

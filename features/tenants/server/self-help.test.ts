@@ -247,8 +247,11 @@ test("a declared network keeps its families, and one for Docker gets IPv6 only o
   await applied(root, withNetworks(old, { name: "shop", docker: true }));
   expect(await poolCounts()).toMatchObject({ old: 2, shop: 1 });
   const both = withNetworks(old, { name: "shop", docker: true, ipv6: true });
+  const { steps } = await ask(root, "POST", "/v1/heddle/plan", { declaration: both });
+  expect(steps[0].after.pools).toEqual([...steps[0].before.pools, "(drawn by the apply)"]);
   await applied(root, both);
   expect(await poolCounts()).toMatchObject({ old: 2, shop: 2 });
+  expect(await refused(root, withNetworks({ ...old, ipv6: false }))).toContain("cannot be removed");
   expect((await applied(root, both)).steps).toEqual([]);
   const declaration = withNetworks({ name: "lab", pools: ["10.61.0.0/16"], ipv6: true });
   expect(await refused(root, declaration)).toContain("remove the field ipv6");

@@ -110,6 +110,15 @@ function configOf(engine: EngineProcess): { readonly text: string; readonly path
   return { path, text: statSync(path, { throwIfNoEntry: false }) ? readFileSync(path, "utf8") : "" };
 }
 
+/** Returns the name servers of an engine that does not run; none if its usual file cannot be read. */
+export function configuredServers(): readonly string[] {
+  try {
+    return serversIn(readFileSync(defaultConfigPath, "utf8"), defaultConfigPath);
+  } catch {
+    return [];
+  }
+}
+
 /** Returns a function that gives the engine's DNS setting, cheaply enough for every status. */
 export function watchResolver(clock: Clock): () => DnsSetting | undefined {
   let engine: EngineProcess | undefined;

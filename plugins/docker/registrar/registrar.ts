@@ -186,9 +186,12 @@ export class Registrar {
         fix: fault.fix,
       })),
     );
+    // podman's service runs only on request.
+    const isIdle = this.#engineId?.startsWith("podman:") && this.#state.containers.size === 0;
+    const isMissed = (this.#hasListed && !isIdle) || this.#processes.size > 0;
     return {
       socketPath: this.#options.engine.socketPath,
-      engine: this.#connected ? "connected" : this.#hasListed || this.#processes.size > 0 ? "lost" : "absent",
+      engine: this.#connected ? "connected" : isMissed ? "lost" : "absent",
       ...(this.#problem !== undefined && { problem: this.#problem }),
       containers: this.#hasListed ? this.#state.containers.size : this.#processes.size,
       leftOut: this.#state.leftOut,

@@ -21,11 +21,11 @@ x-comparison:
     - tasks.lan # tasks.NAME in the LAN
     - tasks.example.org # tasks.NAME for an alias with a dot
     - tasks.app # tasks.NAME on the Internet
-    - web.site # NAME.NETWORK with Heddle's name of the network
+    - web.site # NAME.NETWORK with Heddle's name of the network, in a public domain with a private address
     - lan # TXT of a container's name
     - nas # no container's name
   addresses: [10.77.2.11] # a node
   differences:
     - id: public-name
       container: site-client-1
-      observations: " resolves tasks.app with "
+      observations: " resolves (tasks.app|web.site) with "

@@ -120,6 +120,7 @@ describe("/v1/heddle", () => {
       calls.push(spec);
       return network;
     },
+    assertSuitsSwarms: async () => undefined,
     drawPools: async () => [],
     updateNetwork: async () => network,
     deleteNetwork: async (name, options) => {

@@ -1,5 +1,5 @@
 /** The wait of a command that has changed which networks the agents keep in Docker, so that `docker run` may follow at once. */
-import type { BarrierResult, FabricStatus } from "../api/index.ts";
+import type { BarrierResult, FabricStatus, ProcessStatus } from "../api/index.ts";
 import { cidrOverlaps, parseCidr } from "../base/addr/index.ts";
 import { printable } from "../base/files/index.ts";
 import { describeProblem, type ProblemCode } from "../base/problems/index.ts";
@@ -55,4 +55,7 @@ export async function awaitDockerNetworks(options: RemoteOptions): Promise<void>
   for (const problem of problems.slice(0, warningsMax))
     warn(`on ${problem.node ?? problem.subject}: ${describeProblem(problem)}`);
   if (problems.length > warningsMax) warn("`heddle status --fabric` lists further problems of Docker");
+  const own = await client.json<ProcessStatus>("GET", "/v1/heddle/status").catch(() => undefined);
+  const warning = own?.components.find(({ name }) => name === "docker networks")?.details?.["warning"];
+  if (typeof warning === "string") warn(warning);
 }

@@ -21,7 +21,7 @@ export { isDockerOwner } from "./docker/driver/owners.ts";
 export type { DockerEndpoint, DockerNetwork } from "./docker/driver/records.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";
 export type { ListedContainer } from "./docker/engine/listed-container.ts";
-export type { EngineNetwork } from "./docker/engine/network.ts";
+export { type EngineNetwork, swarmDriverName } from "./docker/engine/network.ts";
 export { EngineBridges } from "./docker/engine-dns/bridges.ts";
 export {
   configuredServers,
@@ -60,4 +60,5 @@ export * from "./netavark/index.ts";
 
 export const loadAccessReview = () => import("./docker/driver/access-review.ts");
 export const loadRemovalPlugin = () => import("./docker/driver/removal-plugin.ts");
+export const loadSwarmPlugin = () => import("./docker/driver/swarm-plugin.ts");
 export const loadPortBindings = () => import("./docker/driver/port-bindings.ts");

@@ -32,6 +32,11 @@ export interface FabricBackend {
     families: readonly Family[],
     avoided?: readonly Cidr[],
   ): Promise<readonly Cidr[]>;
+  /** Checks the settings `docker` and `swarm` of a new or changed network. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_IN_USE */
+  assertSuitsSwarms(
+    action: string,
+    network: Pick<NetworkSpec, "name" | "labels" | "docker" | "swarm">,
+  ): Promise<void>;
   /** Draws the pools that the spec lacks. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, TENANT_NOT_FOUND */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */

@@ -32,7 +32,9 @@ export const networkSpec = z
     ipv6: z
       .boolean()
       .exactOptional()
-      .describe("Draws an IPv6 pool unless `pools` has one. Default: true without `pools` and `docker`."),
+      .describe(
+        "Draws an IPv6 pool unless `pools` has one. Default: true without `pools`, `docker` and `swarm`.",
+      ),
     backend: z.enum(backendNames).exactOptional(),
     mtu: z.int().exactOptional(),
     masquerade: z.boolean().exactOptional(),
@@ -52,6 +54,12 @@ export const networkSpec = z
       .boolean()
       .exactOptional()
       .describe("Each agent keeps a Docker network of the same name for it."),
+    swarm: z
+      .boolean()
+      .exactOptional()
+      .describe(
+        "The agents keep a network of the same name in Docker Swarm, for services and single containers.",
+      ),
     routedClients: routedClients
       .exactOptional()
       .describe(
@@ -181,7 +189,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
       summary:
-        "Adds pools to a network, and changes `separate`, `docker`, `routedClients`, its denied ranges and its labels. `null` removes a label, and labels that are not named stay.",
+        "Adds pools to a network, and changes `separate`, `docker`, `swarm`, `routedClients`, its denied ranges and its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
       body: z
         .strictObject({
@@ -189,6 +197,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
           pools: networkSpec.shape.pools.exactOptional().describe("Pools to add. Existing ones stay."),
           separate: networkSpec.shape.separate,
           docker: networkSpec.shape.docker,
+          swarm: networkSpec.shape.swarm,
           routedClients: routedClients
             .nullable()
             .exactOptional()
@@ -199,7 +208,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
         })
         .refine(
           (changes) => Object.keys(changes).length > 0,
-          "Give labels, pools, separate, docker, routedClients, deny, removeDeny or allowMetadata",
+          "Give labels, pools, separate, docker, swarm, routedClients, deny, removeDeny or allowMetadata",
         ),
       answers: { 200: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),

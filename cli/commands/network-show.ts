@@ -54,6 +54,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ["isolation", `${network.policy}: ${reach[network.policy]}`],
         ["separate", network.separate ? "yes" : "no"],
         ["in Docker", network.docker ? "on every host" : "no"],
+        ...(network.swarm ? [["in Swarm", "yes"] as const] : []),
         ["routed clients", routedClientsOf(network)],
         ["denied", showDenied(network)],
         ["masquerade", network.masquerade ? "yes" : "no"],

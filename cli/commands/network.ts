@@ -41,6 +41,7 @@ interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly policy: Isolation;
   readonly separate?: boolean;
   readonly docker?: boolean;
+  readonly swarm?: boolean;
   readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
   readonly encrypt?: boolean;
@@ -51,8 +52,10 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const warnings = options.http === undefined ? poolWarnings(options.pool ?? []) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
-  if (network.docker) warnOfDockersPools(network.pools.map(({ cidr }) => cidr));
-  if (network.docker) await awaitDockerNetworks(options);
+  if (network.docker || network.swarm) {
+    warnOfDockersPools(network.pools.map(({ cidr }) => cidr));
+    await awaitDockerNetworks(options);
+  }
   print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
 
@@ -61,6 +64,7 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly label?: readonly string[];
   readonly separate?: boolean;
   readonly docker?: boolean;
+  readonly swarm?: boolean;
   readonly routedClients?: RoutedClients;
   readonly removeLabel?: readonly string[];
   readonly force?: boolean;
@@ -68,7 +72,7 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
   const { label = [], removeLabel = [], separate, routedClients, deny, removeDeny, allowMetadata } = options;
-  const { docker } = options;
+  const { docker, swarm } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
   const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
@@ -79,7 +83,12 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(allowMetadata !== undefined && { allowMetadata }),
   };
   const hasDenial = Object.keys(denial).length > 0;
-  if (!hasLabels && !hasDenial && pools.length === 0 && (separate ?? docker ?? routedClients) === undefined)
+  if (
+    !hasLabels &&
+    !hasDenial &&
+    pools.length === 0 &&
+    (separate ?? docker ?? swarm ?? routedClients) === undefined
+  )
     throw fail(
       "nothing to change; give --pool, --docker, --separate, --routed-clients, --deny, --label or another option of --help",
     );
@@ -101,6 +110,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(pools.length > 0 && { pools }),
     ...(separate !== undefined && { separate }),
     ...(docker !== undefined && { docker }),
+    ...(swarm !== undefined && { swarm }),
     ...(routedClients && { routedClients }),
     ...denial,
   });
@@ -109,16 +119,18 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",
     );
-  if (docker && familiesOf(network).length > 1)
+  if ((docker || swarm) && familiesOf(network).length > 1)
     process.stderr.write(
       `heddle: ${printable(name)} has IPv6, unlike a default network of Docker; let its servers listen on :: too, because clients such as HAProxy try only the first address of a name\n`,
     );
-  if (network.docker) warnOfDockersPools(docker ? network.pools.map(({ cidr }) => cidr) : fresh);
-  if (docker !== undefined || (network.docker && fresh.length > 0)) await awaitDockerNetworks(options);
+  const isInDocker = network.docker || network.swarm;
+  if (isInDocker) warnOfDockersPools(docker || swarm ? network.pools.map(({ cidr }) => cidr) : fresh);
+  if ((docker ?? swarm) !== undefined || (isInDocker && fresh.length > 0)) await awaitDockerNetworks(options);
   const changed = [
     ...(pools.length > 0 ? [showPools(network)] : []),
     ...(separate === undefined ? [] : [`${separate ? "" : "not "}separate from the hosts' bridges`]),
     ...(docker === undefined ? [] : [docker ? "in Docker on every host" : "no longer kept in Docker"]),
+    ...(swarm === undefined ? [] : [swarm ? "in Swarm" : "no longer kept in Swarm"]),
     ...(routedClients ? [`routed clients: ${routedClients}`] : []),
     ...(hasDenial ? [`denied: ${showDenied(network)}`] : []),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
@@ -170,7 +182,7 @@ export async function list(options: RemoteOptions): Promise<void> {
               network.masquerade ? "yes" : "no",
               network.separate ? `${network.policy},separate` : network.policy,
               isAdvertised(network) ? "yes" : "no",
-              network.docker ? "yes" : "no",
+              [network.docker && "yes", network.swarm && "swarm"].filter(Boolean).join() || "no",
               showLabels(network.labels),
             ],
       ),
@@ -189,7 +201,9 @@ interface RemoveOptions extends RemoteOptions {
 
 export async function remove(name: string, options: RemoveOptions): Promise<void> {
   const client = connect(options);
-  const isInDocker = (await client.networks()).some((each) => each.name === name && each.docker);
+  const isInDocker = (await client.networks()).some(
+    (each) => each.name === name && (each.docker || each.swarm),
+  );
   await client.deleteNetwork(name, { force: options.force ?? false });
   if (isInDocker) await awaitDockerNetworks(options);
   print(options, { removed: name }, () => `deleted network ${name}`);
@@ -205,6 +219,7 @@ function specOf(
     policy,
     separate,
     docker,
+    swarm,
     routedClients,
     deny,
     allowMetadata,
@@ -232,6 +247,7 @@ function specOf(
     policy,
     ...(separate && { separate }),
     ...(docker && { docker }),
+    ...(swarm && { swarm }),
     ...(routedClients && { routedClients }),
     ...(deny && { deny }),
     ...(allowMetadata && { allowMetadata }),

@@ -25,6 +25,7 @@ interface AddOptions extends RemoteOptions {
   readonly pool?: readonly string[];
   readonly ipv6?: boolean;
   readonly docker?: boolean;
+  readonly swarm?: boolean;
   readonly encrypt?: boolean;
   readonly deny?: readonly string[];
   readonly allowMetadata?: boolean;
@@ -33,7 +34,7 @@ interface AddOptions extends RemoteOptions {
 }
 
 export async function add(name: string, options: AddOptions): Promise<void> {
-  const { pool = [], ipv6, docker = false, encrypt, deny, allowMetadata, adopt } = options;
+  const { pool = [], ipv6, docker = false, swarm = false, encrypt, deny, allowMetadata, adopt } = options;
   const warnings = options.http === undefined ? poolWarnings(pool) : [];
   const tenant = await connect(options).json<NewTenant>("POST", path, {
     name,
@@ -41,6 +42,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
       ...(pool.length > 0 && { pools: pool.map((cidr) => ({ cidr })) }),
       ...(ipv6 && { ipv6 }),
       ...(docker && { docker }),
+      ...(swarm && { swarm }),
       ...(encrypt && { backend: "wireguard" }),
       ...(deny && { deny }),
       ...(allowMetadata && { allowMetadata }),
@@ -49,9 +51,10 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     ...(adopt && { adopt }),
   });
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
-  if (docker) warnOfDockersPools(tenant.networks.flatMap(({ pools }) => pools));
-  if (docker) await awaitDockerNetworks(options);
-  print(options, tenant, () => instructions(tenant, docker));
+  const isInDocker = docker || swarm;
+  if (isInDocker) warnOfDockersPools(tenant.networks.flatMap(({ pools }) => pools));
+  if (isInDocker) await awaitDockerNetworks(options);
+  print(options, tenant, () => instructions(tenant, isInDocker));
 }
 
 function instructions({ name, networks, token, httpsPort }: NewTenant, isInDocker: boolean): string {

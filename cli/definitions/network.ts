@@ -11,7 +11,9 @@ const separateHelp =
 
 export const dockerHelp =
   "keep a Docker network of the same name on every host, also on those that join later";
-export const ipv6Help = "draw an IPv6 pool too, although --docker or --pool is given";
+export const swarmHelp =
+  "keep a network of the same name in Docker Swarm, for services, stacks and single containers";
+export const ipv6Help = "draw an IPv6 pool too, although --docker, --swarm or --pool is given";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
 export const metadataHelp =
   "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
@@ -36,6 +38,7 @@ export function defineNetwork(program: Command): void {
       "create",
       "create a network",
       "heddle network create shop --docker",
+      "heddle network create shop --swarm",
       "heddle network create shop --pool 10.20.0.0/16",
       "heddle network create shop --pool 10.20.0.0/16 fd00:20::/48 --policy open",
       "heddle network create shop --pool 10.20.0.0/16 --advertise",
@@ -47,10 +50,11 @@ export function defineNetwork(program: Command): void {
     .argument("<name>", "name of the network")
     .option(
       "--pool <cidr...>",
-      "address pools, of IPv4, IPv6 or both (default: one of each that no node uses; with --docker, only one of IPv4)",
+      "address pools, of IPv4, IPv6 or both (default: one of each that no node uses; with --docker or --swarm, only one of IPv4)",
     )
     .option("--ipv6", ipv6Help)
     .option("--docker", dockerHelp)
+    .option("--swarm", swarmHelp)
     .option(
       "--tenant <name>",
       "create a further network of this tenant; its name is TENANT or begins with TENANT-",
@@ -110,6 +114,8 @@ export function defineNetwork(program: Command): void {
     )
     .option("--docker", dockerHelp)
     .option("--no-docker", "remove those Docker networks, each when it has no container left")
+    .option("--swarm", swarmHelp)
+    .option("--no-swarm", "remove that network from Swarm; refused while a service uses it")
     .option("--separate", separateHelp)
     .option("--no-separate", "let containers on those bridges count as their node again")
     .addOption(routedClients())

@@ -1,7 +1,7 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
-import { denyHelp, dockerHelp, ipv6Help, metadataHelp } from "./network.ts";
+import { denyHelp, dockerHelp, ipv6Help, metadataHelp, swarmHelp } from "./network.ts";
 import { define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
@@ -29,10 +29,11 @@ export function defineTenant(program: Command): void {
     .argument("<name>", "name of the tenant: lower-case letters and digits")
     .option(
       "--pool <cidr...>",
-      "address pools of its network (default: an IPv4 and an IPv6 pool that no node uses; with --docker, only the first)",
+      "address pools of its network (default: an IPv4 and an IPv6 pool that no node uses; with --docker or --swarm, only the first)",
     )
     .option("--ipv6", ipv6Help)
     .option("--docker", dockerHelp)
+    .option("--swarm", swarmHelp)
     .option("--encrypt", "encrypt the traffic of its network between nodes with WireGuard")
     .option("--deny <cidr...>", denyHelp)
     .option("--allow-metadata", metadataHelp)

@@ -27,7 +27,15 @@ export interface FabricUse {
   readonly networks?: readonly (Named &
     Pick<
       NetworkSpec,
-      "backend" | "advertise" | "labels" | "separate" | "routedClients" | "policy" | "deny" | "docker"
+      | "backend"
+      | "advertise"
+      | "labels"
+      | "separate"
+      | "routedClients"
+      | "policy"
+      | "deny"
+      | "docker"
+      | "swarm"
     >)[];
   readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
@@ -167,6 +175,11 @@ const features = {
     title: "networks that agents keep in Docker",
     since: "0.9.0",
     isUsed: (use) => use.networks?.some(({ docker }) => docker),
+  },
+  "swarm-networks": {
+    title: "networks for Docker Swarm",
+    since: "0.10.0",
+    isUsed: (use) => use.networks?.some(({ swarm }) => swarm),
   },
   "narrowed-tokens": {
     title: "restricted tokens of tenants",

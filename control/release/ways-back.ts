@@ -133,6 +133,19 @@ const ofCapabilities = {
     options: ["network create --docker", "network update --docker", "network update --no-docker"],
   },
 
+  /** On a manager, an earlier agent takes the interfaces of tasks for leftovers. Tenants keep their networks in 0.9.0. */
+  "swarm-networks": {
+    undo: (use, feature) =>
+      users(use, "networks", feature).map(
+        ({ name }) => `${command("network update", name, "--no-swarm")} once its services have left it`,
+      ),
+    options: [
+      "network create --swarm",
+      "network update --swarm",
+      "network update --no-swarm",
+      "tenant add --swarm",
+    ],
+  },
   /** An earlier server would ignore the policy. Tokens of `heddle tenant token` need no step, because it grants them no more. */
   "narrowed-tokens": {
     undo: ({ narrowedTokens = [], narrowedLogins: logins }) => [

@@ -49,5 +49,6 @@ export {
   unreachedShape,
   unreachedShare,
 } from "./status/shares.ts";
+export { type SwarmNetwork, swarmAnswerShape, swarmQuestion, swarmQuestionShape } from "./swarm-messages.ts";
 export type { Teardown } from "./teardown.ts";
 export { version } from "./version.ts";

@@ -34,6 +34,16 @@ export function fabricBackend(
       families,
       avoided,
     );
+  const assertSuitsSwarms: FabricBackend["assertSuitsSwarms"] = async (action, network) => {
+    const before = (await pools.networks()).find(({ name }) => name === network.name);
+    if (network.docker || network.swarm || before?.swarm)
+      await (await import("./swarm-names.ts")).assertSuitsSwarms(
+        { registry, questions },
+        action,
+        network,
+        before,
+      );
+  };
   const create = (spec: NetworkSpec) => {
     const action = `create network "${spec.name}"`;
     assertNoServiceRange(
@@ -56,7 +66,9 @@ export function fabricBackend(
   return {
     networks: () => pools.networks(),
     drawPools,
+    assertSuitsSwarms,
     async createNetwork(spec) {
+      if (spec.docker || spec.swarm) await assertSuitsSwarms(`create network "${spec.name}"`, spec);
       const families = familiesToDraw(spec);
       if (families.length === 0) return create(spec);
       for (let attempt = 1; ; attempt++) {
@@ -81,14 +93,20 @@ export function fabricBackend(
         assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
       if (changes.docker)
         assertFabricOffers(registry, `keep network "${name}" in Docker`, { networks: [{ docker: true }] });
+      if (changes.swarm)
+        assertFabricOffers(registry, `keep network "${name}" in Swarm`, { networks: [{ swarm: true }] });
       if (changes.routedClients === "closed")
         assertFabricOffers(registry, `close network "${name}"`, { networks: [{ routedClients: "closed" }] });
       if (changes.deny)
         assertFabricOffers(registry, `deny ranges in network "${name}"`, {
           networks: [{ deny: changes.deny }],
         });
-      const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
-      if (network)
+      const isForDocker = changes.docker || changes.swarm !== undefined;
+      const network =
+        (changes.pools || isForDocker) && (await pools.networks()).find((each) => each.name === name);
+      if (network && isForDocker)
+        await assertSuitsSwarms(`update network "${name}"`, changeNetwork(network, changes));
+      if (network && changes.pools)
         assertNoServiceRange(
           changeNetwork(network, changes),
           registry.serviceRanges,

@@ -52,7 +52,7 @@ export interface ContainersOptions {
   readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
   readonly ownDns: OwnDns;
-  /** Returns true if other nodes have addresses of the network. */
+  /** Returns true if other nodes have addresses of the network, and only Heddle's DNS knows their names. */
   readonly spansHosts: (network: string) => boolean;
   readonly published: Surroundings["published"];
   readonly elsewhere: Surroundings["elsewhere"];

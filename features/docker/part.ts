@@ -15,6 +15,7 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
+import type { NetworkRecord } from "../../ipam/index.ts";
 import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } from "../../plugins/index.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
@@ -134,6 +135,7 @@ export const registrarPart = agentPart({
         dns,
         ownDns,
         spansHosts: (network) =>
+          !isOnlyInSwarm(dataplane.view.networks.get(network)) &&
           dataplane.view.prefixes
             .entries()
             .some(
@@ -187,3 +189,8 @@ export const registrarPart = agentPart({
     };
   },
 });
+
+/** Swarm resolves the names of all its containers itself. */
+function isOnlyInSwarm(network: NetworkRecord | undefined): boolean {
+  return network?.swarm === true && !network.docker;
+}

@@ -61,6 +61,8 @@ export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly separate?: true;
   /** Each agent keeps a Docker network of the same name for it. */
   readonly docker?: true;
+  /** Each Swarm whose nodes run agents has a network of the same name for it, in place of those Docker networks. */
+  readonly swarm?: true;
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
   readonly labels?: Labels;
@@ -97,6 +99,7 @@ export interface NetworkSpec extends Omit<DenialChanges, "removeDeny"> {
   readonly policy?: Isolation;
   readonly separate?: boolean;
   readonly docker?: boolean;
+  readonly swarm?: boolean;
   /** Default `auto`. */
   readonly routedClients?: RoutedClients;
   readonly advertise?: boolean;
@@ -133,6 +136,7 @@ export interface NetworkChanges extends DenialChanges {
   readonly labels?: LabelChanges;
   readonly separate?: boolean;
   readonly docker?: boolean;
+  readonly swarm?: boolean;
   readonly routedClients?: RoutedClients | null;
   /** Pools to add. */
   readonly pools?: NetworkSpec["pools"];
@@ -154,6 +158,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
   const pools = spec.pools.map((pool) => definePool(pool, fail));
   assertDisjoint(pools, fail);
   if (spec.docker) assertSuitsDocker(spec.name, fail);
+  if (spec.swarm) assertSuitsSwarm(spec.name, pools, fail);
   const tenant = tenantOfNetwork(spec);
   if (tenant !== undefined) assertSuitsTenant(spec, tenant, fail);
   return {
@@ -166,6 +171,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     policy: spec.policy ?? "isolated",
     ...((spec.separate || tenant !== undefined) && { separate: true }),
     ...(spec.docker && { docker: true }),
+    ...(spec.swarm && { swarm: true }),
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
     ...changeDenial({ labels: spec.labels ?? {} }, spec, fail),
     ...(spec.advertise && { advertise: spec.advertise }),
@@ -198,6 +204,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   const {
     separate: wasSeparate,
     docker: wasInDocker,
+    swarm: wasInSwarm,
     deny: _,
     allowMetadata: __,
     ...kept
@@ -205,6 +212,8 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
   const separate = changes.separate ?? wasSeparate;
   const docker = changes.docker ?? wasInDocker;
   if (docker) assertSuitsDocker(network.name, fail);
+  const swarm = changes.swarm ?? wasInSwarm;
+  if (swarm) assertSuitsSwarm(network.name, pools, fail);
   const tenant = tenantOfNetwork(network);
   const isOrdinaryLabel = tenant === undefined && network.labels?.[tenantLabel] !== undefined;
   if (!isOrdinaryLabel && labels[tenantLabel] !== tenant)
@@ -221,6 +230,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     pools,
     ...(separate && { separate }),
     ...(docker && { docker }),
+    ...(swarm && { swarm }),
     ...changeDenial(network, changes, fail),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
@@ -229,6 +239,16 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
 function assertSuitsDocker(name: string, fail: Fail): void {
   if (reservedByDocker.includes(name))
     throw fail("Docker reserves this name; use --docker for a network with another name");
+}
+
+/** The grammar is that of `isValidDNSName` in swarmkit, manager/controlapi/common.go. */
+function assertSuitsSwarm(name: string, pools: readonly PoolRecord[], fail: Fail): void {
+  if ([...reservedByDocker, "ingress", "docker_gwbridge"].includes(name))
+    throw fail("Docker reserves this name; use --swarm for a network with another name");
+  if (/\.|[-_]$/.test(name))
+    throw fail("Swarm accepts no name with a dot, or with a hyphen or underscore at its end; choose another");
+  if (!pools.some(({ cidr }) => cidrFamily(cidr) === 4))
+    throw fail("Swarm needs IPv4; add such a pool with --pool");
 }
 
 function assertSuitsTenant({ name, policy = "isolated" }: NetworkSpec, tenant: string, fail: Fail): void {

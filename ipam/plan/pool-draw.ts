@@ -68,9 +68,10 @@ export function drawPool(used: readonly UsedRange[], random: (count: number) => 
 export function familiesToDraw({
   pools,
   docker,
+  swarm,
   ipv6,
-}: Pick<NetworkSpec, "pools" | "docker" | "ipv6">): readonly Family[] {
-  if (pools.length === 0) return (ipv6 ?? !docker) ? [4, 6] : [4];
+}: Pick<NetworkSpec, "pools" | "docker" | "swarm" | "ipv6">): readonly Family[] {
+  if (pools.length === 0) return (ipv6 ?? !(docker || swarm)) ? [4, 6] : [4];
   return ipv6 && !pools.some(({ cidr }) => cidr.includes(":")) ? [6] : [];
 }
 

@@ -145,6 +145,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     conntrack,
     iptables,
     ipset,
+    ...docker,
     need("xz-utils", "xz", "unpacks the kernel's modules"),
     need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel of Debian"),
   ],

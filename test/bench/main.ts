@@ -62,7 +62,7 @@ const benches: Readonly<Record<string, Bench>> = {
       "work per CPU second between containers, beside Swarm's overlay, bare hosts and a path like flannel's",
     options: {
       paths: "vxlan,direct,bgp",
-      cases: "docker,docker_policy,plain,policy,networks,flows,ipv6",
+      cases: "docker,swarm_services,docker_policy,plain,policy,networks,flows,ipv6",
       "fast-path": "on,off",
       rounds: "121",
     },

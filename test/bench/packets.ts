@@ -21,6 +21,7 @@ interface Case extends Omit<FabricSpec, "backends" | "hasFastPath"> {
 const basicWorks = ["stream", "requests", "connections"] as const;
 const cases = {
   docker: { family: 4, works: basicWorks, hasDocker: true },
+  swarm_services: { family: 4, works: basicWorks, hasDocker: true, hasSwarm: true },
   docker_policy: { family: 4, works: basicWorks, hasDocker: true, hasPolicy: true },
   plain: { family: 4, works: basicWorks },
   policy: { family: 4, works: basicWorks, hasPolicy: true, hasService: true },
@@ -92,8 +93,10 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
   });
 }
 
+const dockerBudgets = { stream: 1.5, requests: 1.4, connections: 0.85 };
 const swarmBudgets: Partial<Record<CaseName, Partial<Record<Work, number>>>> = {
-  docker: { stream: 1.5, requests: 1.4, connections: 0.85 },
+  docker: dockerBudgets,
+  swarm_services: dockerBudgets,
   docker_policy: { stream: 1.3, requests: 1.3 },
 };
 

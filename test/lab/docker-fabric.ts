@@ -28,6 +28,8 @@ export class DockerFabric {
   readonly lab = new Lab();
   readonly fabric: Fabric;
   readonly hosts: readonly Host[];
+  /** Further options for the agents that start from now on. */
+  agentOptions: readonly string[] = [];
   readonly #engines: ReadonlyMap<Host, Engine>;
 
   /** `flags` and `release` are the options of each engine. */
@@ -50,8 +52,8 @@ export class DockerFabric {
   }
 
   /** Starts the server, then the agents, then the engines. */
-  async start(): Promise<void> {
-    await this.fabric.startServer();
+  async start(...serverOptions: readonly string[]): Promise<void> {
+    await this.fabric.startServer(...serverOptions);
     await Promise.all(this.hosts.map((host) => this.startAgent(host)));
     await Promise.all(this.hosts.map((host) => this.engine(host).start()));
     for (const host of this.hosts) this.engine(host).loadImage();
@@ -67,7 +69,7 @@ export class DockerFabric {
       "--docker-grace",
       `${graceSeconds}`,
     ];
-    return this.fabric.startAgent(host, ...docker, "--log-level", "debug");
+    return this.fabric.startAgent(host, ...docker, ...this.agentOptions, "--log-level", "debug");
   }
 
   docker(host: Host, ...args: readonly string[]): string {

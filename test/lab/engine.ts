@@ -8,7 +8,7 @@
  * or else Debian's.
  * `DOCKER_FIREWALL_BACKEND=nftables` is passed on to it.
  */
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { CacheEntry } from "./cache.ts";
 import { type Background, type Finished, run, tryRun, waitFor } from "./command.ts";
@@ -17,6 +17,8 @@ import type { Host } from "./host.ts";
 
 /** The image that `loadImage` makes: busybox with links for its programs. */
 export const image = "busybox:lab";
+/** The same for Swarm, which tries to pull the image of each task. This registry refuses at once. */
+export const taskImage = `localhost:1/${image}`;
 const applets = [
   "sh",
   "sleep",
@@ -53,6 +55,12 @@ const env = process.env["VITEST"] ? { GOGC: "400" } : {};
 /** Debian's runc refuses a container that asks for a time namespace. */
 export const besideOldRunc = ["--feature=time-namespaces=false"];
 
+/** That flag does not apply to managed plugins, so this program stands in front of runc. It is the first entry of PATH. */
+const runcWithoutTime = `#!/bin/sh
+for word; do [ "$before" != --bundle ] || sed -i 's/,{"type":"time"}//' "$word/config.json"; before=$word; done
+PATH=\${PATH#*:} exec runc "$@"
+`;
+
 export class Engine {
   readonly host: Host;
   readonly socketPath: string;
@@ -64,6 +72,7 @@ export class Engine {
   readonly #flags: readonly string[];
   #program = process.env["HEDDLE_TEST_DOCKER"];
   #releaseFlags: readonly string[] = [];
+  #env: Readonly<Record<string, string>> = env;
   #room: Background | undefined;
   #process: Background | undefined;
 
@@ -85,6 +94,14 @@ export class Engine {
     this.#releaseFlags = besideOldRunc;
   }
 
+  /** Lets a recent engine start managed plugins with Debian's runc, from its next start on. */
+  allowPlugins(): void {
+    const folder = join(this.#directory, "bin");
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "runc"), runcWithoutTime, { mode: 0o755 });
+    this.#env = { ...env, PATH: `${folder}:${process.env["PATH"]}` };
+  }
+
   /** Resolves when its API answers. */
   async start(): Promise<void> {
     const at = (name: string) => join(this.#directory, name);
@@ -102,7 +119,10 @@ export class Engine {
       ...this.#flags,
     ];
     this.#room ??= await this.#makeRoom();
-    const process = this.host.start(["nsenter", `--mount=/proc/${this.#room.pid}/ns/mnt`, ...dockerd], env);
+    const process = this.host.start(
+      ["nsenter", `--mount=/proc/${this.#room.pid}/ns/mnt`, ...dockerd],
+      this.#env,
+    );
     this.#process = process;
     await waitFor(
       "the Docker Engine to answer",
@@ -162,6 +182,11 @@ export class Engine {
     for (const applet of applets) run(["ln", "-sf", "busybox", join(root, "bin", applet)]);
     const docker = `docker -H unix://${this.socketPath} import - ${image}`;
     run(["sh", "-ec", `tar -C ${root} -c . | ${docker}`]);
+  }
+
+  /** Call it after `loadImage`. */
+  tagTaskImage(): void {
+    this.docker("tag", image, taskImage);
   }
 
   log(): string {

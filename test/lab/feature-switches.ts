@@ -100,6 +100,7 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
   "shared-networks": run("network create common --policy shared --deny 192.168.0.0/16"),
   "denied-ranges": run("network update auto --deny 192.168.0.0/16 fd00:9::/32"),
   "docker-networks": run("network update auto --docker"),
+  "swarm-networks": run("network update auto --swarm"),
   "narrowed-tokens"(fabric) {
     fabric.heddle("s1", "tenant", "add", "audit");
     fabric.heddle("s1", "acl", "policy", "create", "--name", "reader", "--rules", 'operator = "read"');

@@ -15,12 +15,13 @@ export interface DebianKernel {
 export const defaultKernels = ["linux-image-6.12-amd64", "linux-image-amd64"];
 
 const unpackMaxMs = 600_000;
-/** Those of networks, and of the file system by which the machine reads the host's programs. */
+/** Those of networks, of the file system by which the machine reads the host's programs, and of the one that Docker's hosts need. */
 const moduleFolders = [
   "net/9p",
   "fs/9p",
   "fs/netfs",
   "fs/fscache",
+  "fs/overlayfs",
   "drivers/virtio",
   "lib",
   "crypto",

@@ -8,7 +8,7 @@ import { debianKernel, defaultKernels } from "./debian-kernel.ts";
 import { runInMachine } from "./machine.ts";
 
 const tests = ["wireguard", "fast-path", "compare", "peers"];
-const programs = [...tests, "wireguard-speed"];
+const programs = [...tests, "swarm", "wireguard-speed"];
 const usage = `usage: npm run test:vm -- [--kernel METAPACKAGE] [PROGRAM…]
 
 Boots a kernel of Debian under QEMU and runs programs in it, by default the first four. Needs root.
@@ -17,6 +17,7 @@ Boots a kernel of Debian under QEMU and runs programs in it, by default the firs
   fast-path        two nodes with --fast-path; before Linux 6.6, its fallback
   compare          random hosts with VLANs and bonds, with and without the fast path
   peers            a peer behind NAT and its gateway
+  swarm            Swarm's ingress mesh in front of a task in a network of Heddle
   wireguard-speed  instructions of the kernel's WireGuard through Heddle, beside the same tunnel by hand
 
   --kernel METAPACKAGE  default: ${defaultKernels.join(", or else ")}

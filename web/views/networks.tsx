@@ -159,6 +159,7 @@ function Network(network: NetworkRecord) {
           Isolation: policy,
           "Separate from bridges": separate && "yes",
           "On every Docker host": network.docker && "yes",
+          "In Docker Swarm": network.swarm && "yes",
           "Denied ranges": deny?.join(", "),
           MTU: mtu ?? "automatic",
           Masquerade: masquerade ? "yes" : "no",

@@ -103,11 +103,11 @@ export const nodeProblems = {
   "docker-lost": {},
   /** Docker cannot find the plugin. */
   "docker-plugin-missing": {},
-  /** Docker lacks a network with the setting `docker`, because another network has its name, or the host cannot have it. Or stopped containers remember a removed one. */
+  /** Docker lacks a network with the setting `docker` or `swarm`, because another network has its name, or the host cannot have it. Or stopped containers remember a removed one. */
   "docker-network-missing": {},
   /** Docker lacks a network with the setting `docker`, because one of Docker's own networks overlaps it. */
   "docker-subnet-taken": { explainedBy: ["host-address-range"] },
-  /** Docker refuses to create or remove a network that the agent manages. */
+  /** Docker refuses to create or remove a network or the plugin that the agent manages. */
   "docker-network-refused": { explainedBy: ["docker-lost", "docker-plugin-missing"] },
   /** Containers of Docker wait for the agent. */
   "docker-containers-waiting": {},

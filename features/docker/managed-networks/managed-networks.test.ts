@@ -54,6 +54,10 @@ function open() {
         return { Id: id };
       },
     },
+    swarm: {
+      read: async () => ({ swarm: undefined, plugin: "absent", problems: [] }),
+      take: async () => expect.unreachable(),
+    },
     journal,
     clock,
     log: { info: quiet, warn: quiet, debug: quiet },

@@ -1,13 +1,14 @@
 /**
- * Carries out plan.ts on the engine of this node.
+ * Carries out plan.ts and swarm/plan.ts on the engine of this node.
  *
  * The engine calls the agent's own driver while it creates or removes a network. So a pass runs in the background, and
  * neither a call of the driver nor the agent's start waits for it.
  *
  * Cost: one list of networks per change of the desired ones, per network event, and per session of the registrar. A timer
- * runs only after a failure, and while a removal waits for a server.
+ * runs only after a failure, while a removal waits for a server, and where swarm/swarm-node.ts says so.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { faultOf } from "../../../base/errors/index.ts";
@@ -16,8 +17,22 @@ import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
 import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import type { EngineChange, EngineClient } from "../../../plugins/index.ts";
+import {
+  type EngineChange,
+  type EngineClient,
+  type EngineNetwork,
+  swarmDriverName,
+} from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import {
+  chooseLocal,
+  configName,
+  configuredName,
+  isOwnConfig,
+  planSwarm,
+  type SwarmStep,
+} from "../swarm/plan.ts";
+import { type SwarmNode, type SwarmReading, swarmLimits } from "../swarm/swarm-node.ts";
 import {
   creationBody,
   desiredNetwork,
@@ -26,7 +41,7 @@ import {
   type Observed,
   planNetworks,
 } from "./plan.ts";
-import { readManaged, writeManaged } from "./record.ts";
+import { type ManagedRecord, readManaged, writeManaged } from "./record.ts";
 import { strandedProblems } from "./stranded.ts";
 
 export const managedNetworkLimits = {
@@ -46,10 +61,11 @@ export interface ManagedNetworksOptions extends Pick<Observed, "fabricNetworkOf"
     EngineClient,
     "socketPath" | "dockerVersion" | "id" | "listNetworks" | "allContainers" | "change"
   >;
+  readonly swarm: Pick<SwarmNode, "read" | "take">;
   readonly journal: Store;
   readonly clock: Clock;
   readonly log: Pick<Log, "info" | "warn" | "debug">;
-  /** Returns the networks that this node should have in Docker. */
+  /** Returns the networks that this node should have in Docker, by the setting `docker` or `swarm`. */
   readonly networks: () => readonly NetworkRecord[];
   readonly hasIpv6: boolean;
   readonly isCurrent: () => boolean;
@@ -59,9 +75,25 @@ export interface ManagedNetworksOptions extends Pick<Observed, "fabricNetworkOf"
 
 type Outcome = Pick<NetworkPlan, "problems" | "remarks" | "lacking">;
 
+interface Plan extends NetworkPlan {
+  readonly swarmSteps: readonly SwarmStep[];
+  /** True if the plan depends on a change in the Swarm, of which Docker sends no event. */
+  readonly waitsForSwarm: boolean;
+}
+
+/** `heddle network create` prints this remark as a warning. */
+const uncheckedNames =
+  "no manager of this host's Swarm runs Heddle, so nothing shows whether the Swarm has a network of the same name";
+
 const name = "docker networks";
 /** A row counts from its second reading, and then travels to the server. */
 const reportedAfterMs = 2 * reportLimits.reportEveryMs + 4 * reportLimits.reportDelayMs;
+const pluginVerbs = {
+  "install plugin": "create",
+  "enable plugin": "enable",
+  "announce plugin": "announce",
+  "remove plugin": "remove",
+};
 const nothing: Outcome = { problems: [], remarks: [], lacking: [] };
 
 export class ManagedNetworks {
@@ -137,6 +169,7 @@ export class ManagedNetworks {
     return [
       statusRow(name, problems.slice(0, problemsMax), {
         ok: [...listed, ...notes.slice(0, problemsMax)].join("; "),
+        ...(remarks.includes(uncheckedNames) && { details: { warning: uncheckedNames } }),
       }),
     ];
   }
@@ -159,7 +192,11 @@ export class ManagedNetworks {
 
   #desired() {
     const { networks, hasIpv6 } = this.#options;
-    return networks().map((network) => desiredNetwork(network, hasIpv6));
+    return networks().map((network) => ({
+      ...desiredNetwork(network, hasIpv6),
+      isLocal: network.docker === true,
+      config: network.swarm ? configName(network) : "",
+    }));
   }
 
   async #pass(isScheduled: boolean): Promise<void> {
@@ -180,53 +217,130 @@ export class ManagedNetworks {
   }
 
   async #reconcile(): Promise<void> {
-    const { engine, journal, fabricNetworkOf, isCurrent } = this.#options;
+    const { engine, journal, swarm } = this.#options;
     const { signal } = this.#ending;
-    const ownNames = (await readManaged(journal))?.names ?? [];
-    if (ownNames.length + this.#desired().length === 0) {
+    const { names = [], ofSwarm = [] } = (await readManaged(journal)) ?? {};
+    const own = { names, ofSwarm };
+    const desired = this.#desired();
+    if (names.length + ofSwarm.length + desired.length === 0) {
       this.#outcome = nothing;
       return;
     }
     if (engine.dockerVersion === "") await engine.id(signal);
     // podman answers on Docker's socket too, but has no plugins of Docker.
     if (engine.dockerVersion === "") return;
-    const networks = await engine.listNetworks(signal);
+    const listed = await engine.listNetworks(signal);
     this.#hasEngine = true;
-    const planWith = (containers: Observed["containers"]) =>
-      planNetworks(this.#desired(), {
-        networks,
-        containers,
-        dockerVersion: engine.dockerVersion,
-        fabricNetworkOf: (id) =>
-          fabricNetworkOf(id) ?? this.#created.entries().find(([, created]) => created === id)?.[0],
-        ownNames,
-        isCurrent: isCurrent(),
-      });
+    const request = {
+      names: [
+        ...new Set([...desired.map(({ name }) => name), ...listed.filter(isOwnConfig).map(configuredName)]),
+      ],
+      desired: desired.filter(({ config }) => config),
+      listed,
+      isUsed: ofSwarm.length > 0 || desired.some(({ config }) => config),
+    };
+    let reading = await swarm.read({ ...request, isFresh: false }, signal);
+    let plan = this.#plan(listed, [], reading, own);
+    const isSettled =
+      plan.create.length + plan.remove.length + plan.swarmSteps.length === 0 && !plan.waitsForSwarm;
+    if (!isSettled && reading.isRemembered) {
+      reading = await swarm.read({ ...request, isFresh: true }, signal);
+      plan = this.#plan(listed, [], reading, own);
+    }
     // Only a removal needs the list of containers, which may be long.
-    const first = planWith([]);
-    const plan = first.remove.length > 0 ? planWith(await engine.allContainers(signal)) : first;
-    const wanted = new Set(this.#desired().map((network) => network.name));
-    const listed = networks.filter(isManaged).flatMap((network) => network.name ?? []);
-    const names = new Set([
-      ...listed.filter((each) => wanted.has(each) || ownNames.includes(each)),
-      ...plan.create.map((network) => network.name),
-    ]);
-    if (names.size !== ownNames.length || ownNames.some((each) => !names.has(each)))
-      await writeManaged(journal, { socketPath: engine.socketPath, names: [...names] });
+    if (plan.remove.length > 0 || plan.swarmSteps.some(({ kind }) => kind === "remove"))
+      plan = this.#plan(listed, await this.#containers(), reading, own);
+    await this.#remember(own, listed, plan, reading);
     // A missing network comes first, because a command that follows a prune may need it. Its event starts the next pass.
     if (plan.create.length > 0) this.#mayHaveStranded = true;
     if (this.#mayHaveStranded && (plan.create.length === 0 || this.#failedPasses > 0)) {
-      const own = networks.filter((each) => isManaged(each) && wanted.has(each.name ?? ""));
-      const stranded = strandedProblems(own, await engine.allContainers(signal));
+      const kept = listed.filter((each) => isManaged(each) && desired.some(({ name }) => name === each.name));
+      const stranded = strandedProblems(kept, await this.#containers());
       plan.problems.push(...stranded);
       this.#mayHaveStranded = stranded.length + plan.create.length > 0;
     }
-    await this.#apply(plan);
+    await this.#apply(plan, plan.waitsForSwarm || request.isUsed);
+  }
+
+  /** Swarm keeps the containers of its ended tasks, which need no network. */
+  async #containers(): Promise<Observed["containers"]> {
+    const all = await this.#options.engine.allContainers(this.#ending.signal);
+    return all.filter(({ isTask, isRunning }) => isRunning || !isTask);
+  }
+
+  #plan(
+    networks: readonly EngineNetwork[],
+    containers: Observed["containers"],
+    { swarm, plugin, problems }: SwarmReading,
+    own: Required<Omit<ManagedRecord, "socketPath">>,
+  ): Plan {
+    const { engine, fabricNetworkOf } = this.#options;
+    const isCurrent = this.#options.isCurrent();
+    const desired = this.#desired();
+    const forSwarm = desired.filter(({ config }) => config);
+    const choice = chooseLocal(
+      desired.filter(({ isLocal }) => isLocal),
+      forSwarm,
+      { networks, swarm },
+    );
+    const local = planNetworks(choice.desired, {
+      networks,
+      containers,
+      dockerVersion: engine.dockerVersion,
+      fabricNetworkOf: (id) =>
+        fabricNetworkOf(id) ?? this.#created.entries().find(([, created]) => created === id)?.[0],
+      ownNames: own.names,
+      isCurrent,
+    });
+    const ofSwarm = planSwarm(forSwarm, {
+      networks: networks.filter((each) => !local.remove.includes(each)),
+      containers,
+      isCurrent,
+      swarm,
+      plugin,
+      ownConfigs: own.ofSwarm,
+    });
+    const isUnchecked = swarm?.networks.kind === "unmanaged" && choice.desired.length > 0;
+    const parts = [choice, local, ofSwarm];
+    return {
+      ...local,
+      swarmSteps: ofSwarm.steps,
+      problems: [...parts.flatMap((each) => each.problems), ...problems],
+      lacking: parts.flatMap((each) => each.lacking),
+      remarks: [...new Set(parts.flatMap((each) => each.remarks)), ...(isUnchecked ? [uncheckedNames] : [])],
+      isPostponed: local.isPostponed || ofSwarm.isPostponed,
+      waitsForSwarm: [choice, ofSwarm].some((each) => each.problems.length + each.remarks.length > 0),
+    };
+  }
+
+  /** Stores each name before its creation. */
+  async #remember(
+    own: Required<Omit<ManagedRecord, "socketPath">>,
+    listed: readonly EngineNetwork[],
+    { create }: Plan,
+    { swarm, plugin }: SwarmReading,
+  ): Promise<void> {
+    const { engine, journal } = this.#options;
+    const desired = this.#desired();
+    const namesOf = (networks: readonly EngineNetwork[]) => networks.flatMap(({ name }) => name ?? []);
+    const isOwn = (each: string) => own.names.includes(each) || desired.some(({ name }) => name === each);
+    const configs = swarm ? desired.flatMap(({ config }) => config || []) : [];
+    const sorted = (all: readonly string[]) => [...new Set(all)].sort();
+    const next = {
+      names: sorted([...namesOf(listed.filter(isManaged)).filter(isOwn), ...create.map(({ name }) => name)]),
+      ofSwarm: sorted([
+        ...namesOf(listed.filter(isOwnConfig)).filter((each) => own.ofSwarm.includes(each)),
+        ...configs,
+        ...(plugin !== "absent" || configs.length > 0 ? [swarmDriverName] : []),
+      ]),
+    };
+    if (!isDeepStrictEqual(next, own))
+      await writeManaged(journal, { socketPath: engine.socketPath, ...next });
   }
 
   /** A refusal concerns one network, so the others still get their turn. */
-  async #apply(plan: NetworkPlan): Promise<void> {
-    const { engine, clock, log } = this.#options;
+  async #apply(plan: Plan, followsSwarm: boolean): Promise<void> {
+    const { engine, swarm, clock, log } = this.#options;
     const { signal } = this.#ending;
     const refusals: Problem[] = [];
     const lacking = [...plan.lacking];
@@ -234,7 +348,7 @@ export class ManagedNetworks {
       if (this.#runner.isClosed) return;
       try {
         await step();
-        log.info({ network }, `docker: ${verb}d a network`);
+        log.info({ network }, `docker: ${verb}d ${network === swarmDriverName ? "the plugin" : "a network"}`);
       } catch (error) {
         const { summary } = faultOf(error);
         if (this.#desired().some((each) => each.name === network)) lacking.push(network);
@@ -255,14 +369,30 @@ export class ManagedNetworks {
         this.#created.set(network.name, String(answer["Id"]));
       });
     }
+    let stepsTaken = 0;
+    for (const step of plan.swarmSteps) {
+      const [verb, object] =
+        "name" in step ? [step.kind, step.name] : [pluginVerbs[step.kind], swarmDriverName];
+      const refusalsBefore = refusals.length;
+      await attempt(verb, object, "remove that cause; the agent keeps trying", () =>
+        swarm.take(step, signal),
+      );
+      if (refusals.length === refusalsBefore) stepsTaken++;
+      else if (step.kind === "remove" && step.isOptional) refusals.pop();
+      // The further steps need the plugin.
+      else if (object === swarmDriverName) break;
+    }
     const problems = [...plan.problems, ...refusals];
     const known = new Set(this.#outcome.problems.map(({ summary }) => summary));
     if (problems.some(({ summary }) => !known.has(summary))) this.#lastNewProblemMs = clock.monotonicMs();
     this.#outcome = { ...plan, problems, lacking };
     this.#failedPasses = refusals.length > 0 ? this.#failedPasses + 1 : 0;
     const { retryMs, retryMaxMs, postponedMs } = managedNetworkLimits;
-    this.#onlyWaitsForServer = plan.isPostponed && refusals.length === 0;
+    this.#onlyWaitsForServer = plan.isPostponed && refusals.length === 0 && !followsSwarm;
     if (refusals.length > 0) this.#runner.requestIn(backoffMs(retryMs, retryMaxMs, this.#failedPasses - 1));
     else if (plan.isPostponed) this.#runner.requestIn(postponedMs);
+    // Most of these steps cause no event, and the next ones depend on them.
+    else if (stepsTaken > 0) this.#runner.requestIn(retryMs);
+    else if (followsSwarm) this.#runner.requestIn(swarmLimits.reviewMs);
   }
 }

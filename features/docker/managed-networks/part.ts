@@ -1,4 +1,4 @@
-/** The part that keeps a Docker network for each network with the setting `docker`. A fabric without one loads nothing more. */
+/** The part that keeps a Docker network for each network with the setting `docker` or `swarm`. A fabric without one loads nothing more. */
 
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import {
@@ -33,13 +33,18 @@ export const managedNetworksPart = agentPart({
     const networks = () => {
       const own = self();
       const all = own ? [...dataplane.view.networks.values()] : [];
-      return all.filter((each) => each.docker && (!own?.tenant || tenantOfNetwork(each) === own.tenant));
+      return all.filter(
+        (each) => (each.docker || each.swarm) && (!own?.tenant || tenantOfNetwork(each) === own.tenant),
+      );
     };
     let managed: ManagedNetworks | undefined;
     let loading: Promise<void> | undefined;
     const load = async () => {
+      const { SwarmNode } = await import("../swarm/swarm-node.ts");
+      const nodes = () => [...dataplane.view.nodes.values()].filter(({ name }) => name !== node.name);
       managed = new (await import("./managed-networks.ts")).ManagedNetworks({
         engine,
+        swarm: new SwarmNode({ engine, nodes, ask: connection.ask, clock }),
         journal,
         clock,
         log,
@@ -78,6 +83,10 @@ export const managedNetworksPart = agentPart({
           registrar.changes.add((change) => managed?.noteEngine(change)),
         );
         follow((await readManaged(journal)) !== undefined);
+      },
+      answers: {
+        "swarm-networks": async (json) =>
+          (await import("../swarm/questions.ts")).answerSwarmNetworks(engine, json),
       },
       pending: () => loading?.then(() => managed?.pending()),
       tenantProblems: (owners) => managed?.tenantProblems(owners) ?? [],

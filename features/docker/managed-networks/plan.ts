@@ -109,7 +109,8 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
     const present = byName.get(name) ?? [];
     const isUsable = ({ id }: EngineNetwork) => observed.fabricNetworkOf(id) === name;
     const [own] = present.filter(isManaged);
-    if (present.some((each) => !isManaged(each) && !isUsable(each))) plan.problems.push(nameProblem(name));
+    const other = present.find((each) => !isManaged(each) && !isUsable(each));
+    if (other) plan.problems.push(nameProblem(other));
     else if (present.length === 0) create(wanted);
     else if (own && (!isUsable(own) || !fits(own, wanted))) {
       if (retire(own, (users) => plan.problems.push(outdatedProblem(name, users)))) create(wanted);
@@ -143,17 +144,19 @@ function fits({ subnets = [], isInternal }: EngineNetwork, wanted: DesiredNetwor
   return Boolean(isInternal) === wanted.isInternal && subnets.every((cidr) => wanted.subnets.includes(cidr));
 }
 
-function lacksFamily({ subnets = [] }: EngineNetwork, wanted: DesiredNetwork): boolean {
+export function lacksFamily({ subnets = [] }: EngineNetwork, wanted: DesiredNetwork): boolean {
   return wanted.subnets.some((cidr) => !hasFamily(subnets, cidrFamily(cidr)));
 }
 
 const code = "docker-network-missing";
 
-function nameProblem(name: string): Problem {
+function nameProblem({ name = "", isOfSwarm }: EngineNetwork): Problem {
   return {
     code,
     summary: `Docker has another network named "${name}", whose containers are not in Heddle's network of that name`,
-    fix: `disconnect or remove its containers, and run \`docker network rm ${shellWord(name)}\``,
+    fix: isOfSwarm
+      ? `run \`heddle network update ${shellWord(name)} --no-docker\`, and create a network with another name`
+      : `disconnect or remove its containers, and run \`docker network rm ${shellWord(name)}\``,
   };
 }
 
@@ -178,7 +181,10 @@ function versionProblem({ name, subnets }: DesiredNetwork, { dockerVersion }: Ob
 }
 
 /** Docker compares only the subnets of one IPAM driver, so it would accept the overlap. */
-function overlapProblem({ name, subnets }: DesiredNetwork, { networks }: Observed): Problem | undefined {
+export function overlapProblem(
+  { name, subnets }: DesiredNetwork,
+  { networks }: Pick<Observed, "networks">,
+): Problem | undefined {
   for (const other of networks.filter(({ ipamDriver }) => ipamDriver !== driverName)) {
     const clash = other.subnets?.find((cidr) => subnets.some((own) => cidrOverlaps(own, cidr)));
     if (!clash) continue;
@@ -187,7 +193,9 @@ function overlapProblem({ name, subnets }: DesiredNetwork, { networks }: Observe
       summary: `network "${name}" is not in Docker, because it overlaps ${clash} of the Docker network "${other.name}"`,
       fix: other.isDefaultBridge
         ? "move Docker's default bridge with `bip` in /etc/docker/daemon.json, and restart Docker"
-        : `disconnect or remove that network's containers, and run \`docker network rm ${shellWord(other.name ?? other.id)}\``,
+        : other.isOfSwarm
+          ? `create a network with another pool, because "${other.name}" belongs to the Swarm`
+          : `disconnect or remove that network's containers, and run \`docker network rm ${shellWord(other.name ?? other.id)}\``,
     };
   }
   return undefined;

@@ -11,8 +11,15 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
 import type { Purge, PurgeContext } from "../../../daemon/agent/index.ts";
 import { dockerSocket } from "../../../daemon/process/index.ts";
-import { EngineClient, engineSocket, findEngine, loadRemovalPlugin } from "../../../plugins/index.ts";
+import {
+  EngineClient,
+  engineSocket,
+  findEngine,
+  loadRemovalPlugin,
+  swarmDriverName,
+} from "../../../plugins/index.ts";
 import { rememberedSockets } from "../plugin-socket.ts";
+import { swarmSteps } from "../swarm/purge.ts";
 import { containersIn, isManaged } from "./plan.ts";
 import type { ManagedRecord } from "./record.ts";
 
@@ -29,7 +36,10 @@ export async function purgeNetworks(
     async undo(isDryRun) {
       const engine = new EngineClient({ socketPath, clock: systemClock });
       const undo = async () => {
-        const steps = await stepsOf(engine, record);
+        const steps = [
+          ...(await stepsOf(engine, record)),
+          ...(await swarmSteps(engine, record && (record.ofSwarm ?? []))),
+        ];
         if (!isDryRun) for (const { take } of steps) await take();
         return steps.map(({ line }) => line);
       };
@@ -39,8 +49,8 @@ export async function purgeNetworks(
       } catch (error) {
         if (!isFabricError(error, "DOCKER_ENGINE_UNREACHABLE")) throw error;
         const later = (name: string) =>
-          `# Docker does not respond; later, run: docker network rm ${shellWord(name)}`;
-        return record?.names.map(later) ?? [];
+          `# Docker does not respond; later, run: docker ${name === swarmDriverName ? "plugin rm --force" : "network rm"} ${shellWord(name)}`;
+        return [...(record?.names ?? []), ...(record?.ofSwarm ?? [])].map(later);
       } finally {
         engine.close();
       }

@@ -9,12 +9,14 @@ export interface ManagedRecord {
   readonly socketPath: string;
   /** A name is stored before its network is created, and stays until the engine no longer lists it. */
   readonly names: readonly string[];
+  /** The same for the configuration-only networks of a Swarm, and for its plugin. */
+  readonly ofSwarm?: readonly string[];
 }
 
 /** Undefined if the agent manages none. */
 export async function readManaged(journal: Store): Promise<ManagedRecord | undefined> {
   const record = await readJson<ManagedRecord>(journal, key);
-  return record?.names.length ? record : undefined;
+  return record?.names.length || record?.ofSwarm?.length ? record : undefined;
 }
 
 export function writeManaged(journal: Store, record: ManagedRecord): Promise<void> {

@@ -23,7 +23,16 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     ...(Object.keys(labels).length > 0 && { labels }),
   });
   const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
-  const changeable = ["labels", "pools", "separate", "docker", "routedClients", "deny", "allowMetadata"];
+  const changeable = [
+    "labels",
+    "pools",
+    "separate",
+    "docker",
+    "swarm",
+    "routedClients",
+    "deny",
+    "allowMetadata",
+  ];
   const fixedPart = (spec: Network) =>
     Object.fromEntries(Object.entries(spec).filter(([key]) => !changeable.includes(key)));
   return {
@@ -46,6 +55,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
         );
       host.assertNoServiceRange(recordOf(spec));
       host.assertOffered(`declare network "${spec.name}"`, { networks: [spec] });
+      await fabric.assertSuitsSwarms(`declare network "${spec.name}"`, spec);
     },
     async checkRemoval(name) {
       const refuse = (why: string) =>
@@ -74,6 +84,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
         pools,
         separate,
         docker: spec.docker ?? false,
+        swarm: spec.swarm ?? false,
         routedClients,
         deny: spec.deny ?? [],
         removeDeny: (before.deny ?? []).filter((range) => !spec.deny?.includes(range)),

@@ -8,7 +8,10 @@ import type { SetMember } from "./member.ts";
 import type { Entry } from "./schema.ts";
 
 /** `ipv6` stays only until the pools are filled in. */
-type Pooled = Pick<NetworkRecord, "name" | "docker"> & { pools: NetworkRecord["pools"]; ipv6?: boolean };
+type Pooled = Pick<NetworkRecord, "name" | "docker" | "swarm"> & {
+  pools: NetworkRecord["pools"];
+  ipv6?: boolean;
+};
 
 /** Lets `defineNetwork` check the other fields. */
 const standIn = [{ cidr: "10.0.0.0/16" }];

@@ -79,6 +79,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   if (policy !== "isolated") options.push("--policy", policy);
   if (separate) options.push("--separate");
   if (network.docker) options.push("--docker");
+  if (network.swarm) options.push("--swarm");
   if (network.routedClients) options.push("--routed-clients", network.routedClients);
   if (network.deny) options.push("--deny", ...network.deny);
   if (network.allowMetadata) options.push("--allow-metadata");
@@ -97,7 +98,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
 function flannel({ pool, network }: SharedRange): Finding {
   return {
     summary: `interfaces of flannel or another bridge plugin remain in pool ${pool} of network "${network}": its containers are outside of the fabric`,
-    fix: "remove that plugin, recreate its containers, then reboot this host",
+    fix: "recreate its containers on all hosts, then remove that plugin and reboot this host",
   };
 }
 

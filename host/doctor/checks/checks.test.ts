@@ -128,7 +128,7 @@ describe("the checks", () => {
           ],
         },
       },
-      /^address range: interfaces of flannel .* in pool 10\.244\.0\.0\/16 .* \| remove that plugin, .* reboot this host$/,
+      /^address range: interfaces of flannel .* in pool 10\.244\.0\.0\/16 .* \| recreate its containers .* remove that plugin and reboot this host$/,
     ],
     [
       "a route in the range of service addresses",

@@ -25,9 +25,12 @@ const syscallNumber = 8;
 const thirtyOne = 31;
 
 const syscalls: Readonly<Record<SyscallName, number>> = {
+  symlinkat: 36,
   read: 63,
   write: 64,
   exit_group: 94,
+  rt_sigprocmask: 135,
+  rt_sigtimedwait: 137,
   socket: 198,
   connect: 203,
   sendto: 206,

@@ -33,6 +33,9 @@ export type SyscallName =
   | "sendto"
   | "shutdown"
   | "setsockopt"
+  | "symlinkat"
+  | "rt_sigprocmask"
+  | "rt_sigtimedwait"
   | "exit_group";
 
 /** Signed comparison of the last `compare` or `compareValue`. */

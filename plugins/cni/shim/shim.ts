@@ -57,16 +57,20 @@ export function socketOfShim(content: Uint8Array): string | undefined {
   return start < 0 ? undefined : bytes.toString("utf8", start + 2, end + ".sock".length);
 }
 
+/** @throws CNI_SHIM_UNSUPPORTED */
+export function architectureOf(arch: string): Architecture {
+  const architecture = architectures.get(arch);
+  if (architecture) return architecture;
+  throw new FabricError(
+    "CNI_SHIM_UNSUPPORTED",
+    `build the CNI plugin binary for ${arch}: only ${[...architectures.keys()].join(" and ")} are supported`,
+  );
+}
+
 /** @throws CNI_SHIM_UNSUPPORTED for another architecture or an invalid socket path */
 export function buildShim(options: ShimOptions): Uint8Array {
   const { socketPath, arch = process.arch, protocol = cni, canned = cannedAnswers(socketPath) } = options;
-  const architecture = architectures.get(arch);
-  if (!architecture) {
-    throw new FabricError(
-      "CNI_SHIM_UNSUPPORTED",
-      `build the CNI plugin binary for ${arch}: only ${[...architectures.keys()].join(" and ")} are supported`,
-    );
-  }
+  const architecture = architectureOf(arch);
   const bytes = Buffer.byteLength(socketPath);
   if (!socketPath.startsWith("/") || socketPath.includes("\0") || bytes > socketPathBytesMax) {
     throw new FabricError(

@@ -30,7 +30,10 @@ const syscalls: Readonly<Record<SyscallName, number>> = {
   sendto: 44,
   shutdown: 48,
   setsockopt: 54,
+  rt_sigprocmask: 14,
+  rt_sigtimedwait: 128,
   exit_group: 231,
+  symlinkat: 266,
 };
 
 /** Second byte of the near conditional jumps 0F 8x. */

@@ -11,14 +11,14 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import type { EngineNetwork } from "../engine/network.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { KeptAddresses } from "./kept-addresses.ts";
 import type { NetworkDriver } from "./network-driver.ts";
 import { isDockerOwner } from "./owners.ts";
-import type { DockerEndpoint } from "./records.ts";
+import type { DockerEndpoint, DockerNetwork } from "./records.ts";
 
 export const collectorLimits = {
   /** Interval between two comparisons with the engine; a third of `--docker-grace`. */
@@ -150,9 +150,10 @@ export class Collector {
     const endpoints = await attempt(dead, (id) => networks.forget(id));
     const inUse = new Set(journal.endpoints.list().flatMap((endpoint) => endpoint.addresses));
     const aside = new Set(journal.networks.list().flatMap(({ reserved }) => reserved));
-    const gone = known
-      ? mine.networks.filter(({ id }) => !known.networks.has(id) && isDue("network", id))
-      : [];
+    // A Swarm's network returns under the same ID with each first task of a node.
+    const isGone = ({ id, createdAtMs }: DockerNetwork) =>
+      journal.networks.get(id)?.createdAtMs === createdAtMs && isDue("network", `${id} ${createdAtMs}`);
+    const gone = known ? mine.networks.filter((each) => !known.networks.has(each.id) && isGone(each)) : [];
     const loose = mine.leases.filter(({ ip }) => !inUse.has(ip) && !aside.has(ip));
     // The lease of a collected endpoint has been missing for as long as the endpoint.
     const collected = new Set(
@@ -206,7 +207,7 @@ export class Collector {
       networks: new Set(list.map(({ id }) => id)),
       endpoints: new Set(list.flatMap(({ endpoints }) => endpoints)),
       addresses: new Set(list.flatMap(({ addresses }) => addresses)),
-      lendsAddresses: list.some((network) => network.driver !== driver),
+      lendsAddresses: list.some((network) => ![driver, swarmDriverName].includes(network.driver)),
     };
   }
 

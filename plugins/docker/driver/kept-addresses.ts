@@ -123,7 +123,7 @@ export class KeptAddresses {
       .list()
       .filter(({ id, network }) => network === pool.network && cidrContains(pool.range ?? pool.cidr, id))
       .toSorted((a, b) => Number(b.networkId === networkId) - Number(a.networkId === networkId));
-    if (networkId === undefined || records.length === 0) return undefined;
+    if (networkId === undefined || isOfSwarm(networkId) || records.length === 0) return undefined;
     if (await this.#isEngineStarting()) {
       const found = this.#listed?.find((each) => each.name === name);
       if (!found) throw engineStarting();
@@ -223,6 +223,7 @@ export class KeptAddresses {
   /** A fixed address needs no record, because Docker requests it. */
   #unrecorded({ addresses: ips, networkId }: DockerEndpoint): readonly Pick<KeptAddress, "id" | "owner">[] {
     const { journal, addresses } = this.#options;
+    if (isOfSwarm(networkId)) return [];
     return ips.flatMap((ip) => {
       const owner = addresses.leaseAt(ip)?.owner;
       const record = journal.kept.get(ip);
@@ -290,6 +291,11 @@ export class KeptAddresses {
       for (const other of earlier) await journal.kept.delete(other.id);
     }
   }
+}
+
+/** Swarm never starts a task's container again, so its networks keep no addresses. Its IDs have 25 characters, and Docker's 64. */
+function isOfSwarm(networkId: string): boolean {
+  return networkId.length === 25;
 }
 
 function recordAmong(records: readonly KeptAddress[], container: ListedContainer): KeptAddress | undefined {

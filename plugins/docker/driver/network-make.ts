@@ -83,6 +83,9 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
     const mayHaveFixed = !pool.range && (options.mayHaveFixed ?? pool.mayHaveFixed ?? false);
     await journal.pools.put({ ...pool, network: name, takenBy: id, mayHaveFixed });
   }
+  // After a crash, a Swarm's network is created again under its ID, without a deletion.
+  for (const { id: former, takenBy } of journal.pools.list())
+    if (takenBy === id && !pools.some((pool) => pool.id === former)) await journal.pools.delete(former);
   await journal.retired.delete(name);
 }
 

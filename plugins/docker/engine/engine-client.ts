@@ -11,7 +11,7 @@ import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
 import { type ListedContainer, parseListedContainer } from "./listed-container.ts";
-import { type EngineNetwork, parseNetwork } from "./network.ts";
+import { type EngineNetwork, parseNetwork, swarmDriverName } from "./network.ts";
 import { watchActivation } from "./socket-activation.ts";
 
 /** The version of Docker 29. All fields that this client reads exist since 1.24. */
@@ -61,8 +61,8 @@ const expectedStatuses: Readonly<Record<RequestKind, readonly number[]>> = {
   wait: [200, 404],
   stream: [200, 201],
   start: [204, 304],
-  POST: [200, 201, ...refusals],
-  DELETE: [204, ...refusals],
+  POST: [200, 201, 204, 304, ...refusals],
+  DELETE: [200, 204, ...refusals],
 };
 
 export interface EngineClientOptions {
@@ -184,7 +184,12 @@ export class EngineClient {
     });
   }
 
-  /** Changes an object, and returns the engine's answer. Deleting a missing one succeeds. @throws DOCKER_ENGINE_* */
+  /** Returns any object; undefined if it is unknown. A manager first waits for the Swarm's leader. @throws DOCKER_ENGINE_* */
+  read(path: string, signal?: AbortSignal): Promise<unknown> {
+    return this.#getJson(path, signal, undefined, "wait");
+  }
+
+  /** Changes an object, and returns the engine's answer. Deleting a missing one succeeds. Bytes are sent as they are. @throws DOCKER_ENGINE_* */
   async change(
     method: ChangeMethod,
     path: string,
@@ -197,18 +202,19 @@ export class EngineClient {
     });
     const answer: Record<string, unknown> = { ...(parseJson(bytes?.toString() ?? "") as object) };
     const { statusCode = 0 } = response;
-    if (statusCode < 300 || (method === "DELETE" && statusCode === 404)) return answer;
+    if (statusCode < 400 || (method === "DELETE" && statusCode === 404)) return answer;
     const reason = String(answer["message"] ?? `status ${statusCode}`).slice(0, reasonCharsMax);
     throw new FabricError("DOCKER_ENGINE_ANSWER", `Docker refuses the change: ${reason}`, {
       fix: "check the engine's log",
     });
   }
 
-  /** Networks whose driver or IPAM driver has the name. @throws DOCKER_ENGINE_* */
+  /** Networks whose driver or IPAM driver has the name. A manager lists those of its Swarm without the latter. @throws DOCKER_ENGINE_* */
   async networks(driver: string, signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
     const found: EngineNetwork[] = [];
     for (const listed of await this.listNetworks(signal)) {
-      if (listed.driver !== driver && listed.ipamDriver !== driver) continue;
+      const isOwn = [driver, swarmDriverName].includes(listed.driver) || listed.ipamDriver === driver;
+      if (!isOwn || listed.isConfigOnly) continue;
       const network = await this.network(listed.id, signal, "answer");
       if (network) found.push(network);
     }
@@ -375,7 +381,7 @@ export class EngineClient {
         timer.cancel();
         reject(unreadable(path, `status ${statusCode}`));
       });
-      req.end(body && JSON.stringify(body));
+      req.end(body instanceof Uint8Array ? body : body && JSON.stringify(body));
     });
   }
 

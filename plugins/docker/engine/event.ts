@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { parseJson } from "../../../base/text/index.ts";
 
-/** The action of an event without a container: a network was created or removed. */
+/** The action of an event without a container: a network was created or removed. That of a Swarm ends with `remove`. */
 export const networksChanged = "networks";
 
 export interface EngineEvent {
@@ -37,7 +37,7 @@ export function parseEvent(line: string): EngineEvent | undefined {
   const parsed = eventSchema.safeParse(parseJson(line));
   if (!parsed.success) return undefined;
   const { Type: type, Action: action, Actor: actor, timeNano } = parsed.data;
-  if (type === "network" && (action === "create" || action === "destroy"))
+  if (type === "network" && ["create", "destroy", "remove"].includes(action))
     return { containerId: "", action: networksChanged, atMs: timeNano / 1e6 };
   const containerId = type === "network" ? actor.Attributes?.["container"] : actor.ID;
   if (!containerId || (type !== "container" && type !== "network")) return undefined;

@@ -19,6 +19,8 @@ export interface ListedContainer {
   readonly networks: readonly ListedNetwork[];
   /** Project, service, number and name: the same for each container that Compose creates for one replica. */
   readonly replica?: string;
+  /** Swarm has created it, and never starts it again. */
+  readonly isTask?: true;
 }
 
 const settingsSchema = z.object({
@@ -55,6 +57,7 @@ export function parseListedContainer(entry: unknown): ListedContainer | undefine
       fixed: ([4, 6] as const).filter((family) => settings?.IPAMConfig?.[`IPv${family}Address`]),
     })),
     ...(replica !== undefined && { replica }),
+    ...(Labels?.["com.docker.swarm.task.id"] && { isTask: true }),
   };
 }
 

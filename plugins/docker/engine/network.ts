@@ -9,6 +9,9 @@ import {
   parseIpWithPrefix,
 } from "../../../base/addr/index.ts";
 
+/** The name under which Swarm knows Heddle's driver (driver/swarm-plugin.ts). Released. */
+export const swarmDriverName = "heddle-swarm:latest";
+
 export interface EngineNetwork {
   readonly id: string;
   readonly name?: string;
@@ -20,6 +23,11 @@ export interface EngineNetwork {
   readonly bridgeName?: string;
   readonly isDefaultBridge?: true;
   readonly isInternal?: true;
+  /** A manager lists all networks of its Swarm, and a worker those in which it has containers. */
+  readonly isOfSwarm?: true;
+  /** It has no containers, and only holds the settings of networks that name it in `configFrom`. */
+  readonly isConfigOnly?: true;
+  readonly configFrom?: string;
   readonly subnets?: readonly Cidr[];
   readonly labels?: Readonly<Record<string, string>>;
   /** The values of `-o`. */
@@ -45,6 +53,9 @@ const networkSchema = z.object({
   Name: text,
   Driver: z.string(),
   Internal: z.boolean().nullish(),
+  Scope: text,
+  ConfigOnly: z.boolean().nullish(),
+  ConfigFrom: z.object({ Network: text }).nullish(),
   Options: texts,
   Labels: texts,
   IPAM: z.object({
@@ -72,7 +83,7 @@ const networkSchema = z.object({
 export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
   const parsed = networkSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
-  const { Id: id, Driver: driver, IPAM, Options, Labels, Containers } = parsed.data;
+  const { Id: id, Driver: driver, IPAM, Options, Labels, Containers, ConfigFrom } = parsed.data;
   const members = Object.values(Containers ?? {});
   const aside = (IPAM.Config ?? []).flatMap(({ Gateway, AuxiliaryAddresses }) => [
     Gateway,
@@ -93,6 +104,9 @@ export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
     ...(Options?.["com.docker.network.bridge.default_bridge"] === "true" && { isDefaultBridge: true }),
     ...(["macvlan", "ipvlan"].includes(driver) && { lanName: parsed.data.Name }),
     ...(parsed.data.Internal && { isInternal: true }),
+    ...(parsed.data.Scope === "swarm" && { isOfSwarm: true }),
+    ...(parsed.data.ConfigOnly && { isConfigOnly: true }),
+    ...(ConfigFrom?.Network && { configFrom: ConfigFrom.Network }),
     ...(subnets.length > 0 && { subnets }),
     ...(Labels && { labels: Labels }),
     ...(Options && { options: Options }),

@@ -5,7 +5,7 @@
  */
 import { FabricError, type Fault } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
-import type { ContainerFacts } from "./facts.ts";
+import { type ContainerFacts, swarmServiceLabel } from "./facts.ts";
 
 export interface KnownNetworks {
   readonly networks: Pick<ReadonlySet<string>, "has">;
@@ -29,12 +29,19 @@ export function withinTenant(facts: ContainerFacts, tenant: string, tenancy: Ten
 }
 
 /** For the container of a tenant. Docker does not ask Heddle before it attaches a network of another driver. */
-export function bypassProblems({ attachments, otherAddresses = [] }: ContainerFacts): readonly Fault[] {
+export function bypassProblems({
+  attachments,
+  otherAddresses = [],
+  labels,
+}: ContainerFacts): readonly Fault[] {
   if (attachments.length === 0 || otherAddresses.length === 0) return [];
   return [
     {
       summary: `it also has the address ${otherAddresses[0]}, outside of its tenant, where the rules for tenants do not apply`,
-      fix: "recreate it with only the tenant's networks",
+      // A port of the ingress mesh puts a task into the network `ingress`.
+      fix: labels[swarmServiceLabel]
+        ? "give its service only the tenant's networks, and publish its ports with mode=host"
+        : "recreate it with only the tenant's networks",
     },
   ];
 }

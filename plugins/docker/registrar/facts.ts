@@ -12,6 +12,9 @@ import { signalNumber } from "./stop-signal.ts";
 /** The option of an endpoint that names its interface; Compose's `interface_name`. */
 export const ifnameOption = "com.docker.network.endpoint.ifname";
 
+/** The label that has the service of a Swarm's task. */
+export const swarmServiceLabel = "com.docker.swarm.service.name";
+
 export type Protocol = "tcp" | "udp";
 
 export interface Port {
@@ -38,7 +41,7 @@ export interface Attachment {
   readonly addresses: readonly Ip[];
   /** Absent before Docker has connected it. */
   readonly endpointId?: string;
-  /** In lower case: the container's name, its aliases, its short id, and Compose's `PROJECT-SERVICE`. */
+  /** In lower case: the container's name, its aliases, its short id, Compose's `PROJECT-SERVICE`, and Swarm's service. */
   readonly names: readonly string[];
   /** `PROJECT-SERVICE`, unless Docker knows the container by that name too. */
   readonly addedName?: string;
@@ -186,7 +189,9 @@ export function readFacts(
       const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
       const network = addresses.map(networkOf).find((found) => found !== undefined);
       const aliases = [...(joined.Aliases ?? []), ...(joined.DNSNames ?? [])];
-      const ofDocker = [name, ...aliases, id.slice(0, 12)].map((each) => each.toLowerCase());
+      const ofDocker = [name, ...aliases, id.slice(0, 12), ...swarmNames(Config.Labels ?? {})].map((each) =>
+        each.toLowerCase(),
+      );
       const added = isOneOff && !aliases.includes(service) ? "" : ofCompose.toLowerCase();
       const names = new Set([...ofDocker, added].filter(Boolean));
       const links = (joined.Links ?? []).flatMap(linkOf).slice(0, limits.namesMax);
@@ -294,6 +299,13 @@ function publishedPort(
 ): PublishedPort[] {
   const hostAddress = HostIp === "0.0.0.0" ? "" : HostIp;
   return portOf(HostPort).map(({ number }) => ({ ...port, hostAddress, hostPort: number }));
+}
+
+/** A task's inspection has no aliases. In a stack, the service `STACK_web` also has the alias `web`. */
+function swarmNames(labels: Readonly<Record<string, string>>): string[] {
+  const service = labels[swarmServiceLabel] ?? "";
+  const prefix = `${labels["com.docker.stack.namespace"] ?? ""}_`;
+  return service.startsWith(prefix) ? [service, service.slice(prefix.length)] : [service];
 }
 
 /** Parses `NAME:ALIAS`. */

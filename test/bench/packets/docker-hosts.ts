@@ -1,6 +1,6 @@
 /** Real Docker Engines with their firewall on a pair of hosts, and the overlay network of a real Swarm between them. */
 import { run, waitFor } from "../../lab/command.ts";
-import { Engine, image } from "../../lab/engine.ts";
+import { Engine, image, taskImage } from "../../lab/engine.ts";
 import type { PacketPath } from "./driver.ts";
 import { type HostPair, openHostPair } from "./host-pair.ts";
 
@@ -25,7 +25,33 @@ export async function startEngines(cleanup: AsyncDisposableStack, pair: HostPair
 
 export function runContainer(engine: Engine, network: string, ...options: readonly string[]): End {
   const flags = ["-d", "--stop-signal", "KILL", "--network", network, ...options];
-  const id = engine.docker("run", ...flags, image, "/bin/sleep", "100000");
+  return endOf(engine, engine.docker("run", ...flags, image, "/bin/sleep", "100000"), network);
+}
+
+/** Creates a service whose only task runs on this engine. */
+export async function runTask(manager: Engine, engine: Engine, network: string): Promise<End> {
+  const name = `${network}-${engine === manager ? "manager" : "worker"}`;
+  engine.tagTaskImage();
+  const place = `--constraint=node.id==${engine.docker("info", "-f", "{{.Swarm.NodeID}}")}`;
+  const flags = [
+    "-d",
+    "--no-resolve-image",
+    "--stop-signal=KILL",
+    `--name=${name}`,
+    `--network=${network}`,
+    place,
+  ];
+  await waitFor(`the network ${network}`, () =>
+    manager.docker("service", "create", ...flags, taskImage, "/bin/sleep", "100000"),
+  );
+  const id = await waitFor(
+    `the task of ${name}`,
+    () => engine.docker("ps", "-qf", `name=${name}`) || undefined,
+  );
+  return endOf(engine, id, network);
+}
+
+function endOf(engine: Engine, id: string, network: string): End {
   const format = `{{.State.Pid}} {{(index .NetworkSettings.Networks "${network}").IPAddress}}`;
   const [pid, address = ""] = engine.docker("inspect", "-f", format, id).split(" ");
   return { netns: `/proc/${pid}/ns/net`, address };
@@ -38,13 +64,17 @@ export async function pathBetween(client: End, server: End): Promise<PacketPath>
   return { client, server, address: server.address };
 }
 
-/** Returns the manager and the worker of a Swarm with the network `overlay`. */
-export async function startSwarm(cleanup: AsyncDisposableStack): Promise<EnginePair> {
-  const [manager, worker] = await startEngines(cleanup, openHostPair(cleanup));
+export function formSwarm([manager, worker]: EnginePair): void {
   const { address } = manager.host;
   manager.docker("swarm", "init", "--advertise-addr", address);
   const token = manager.docker("swarm", "join-token", "-q", "worker");
   worker.docker("swarm", "join", "--token", token, `${address}:2377`);
+}
+
+/** Returns the manager and the worker of a Swarm with the network `overlay`. */
+export async function startSwarm(cleanup: AsyncDisposableStack): Promise<EnginePair> {
+  const [manager, worker] = await startEngines(cleanup, openHostPair(cleanup));
+  formSwarm([manager, worker]);
   manager.docker("network", "create", "-d", "overlay", "--attachable", "overlay");
   return [manager, worker];
 }

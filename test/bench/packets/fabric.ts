@@ -9,7 +9,15 @@ import { createNetwork } from "../../lab/docker-fabric.ts";
 import type { Engine } from "../../lab/engine.ts";
 import { fastPathAttached } from "../../lab/fast-path.ts";
 import type { Host } from "../../lab/host.ts";
-import { type End, type EnginePair, pathBetween, runContainer, startEngines } from "./docker-hosts.ts";
+import {
+  type End,
+  type EnginePair,
+  formSwarm,
+  pathBetween,
+  runContainer,
+  runTask,
+  startEngines,
+} from "./docker-hosts.ts";
 import { type PacketPath, serverPort } from "./driver.ts";
 import { type HostPair, openHostPair } from "./host-pair.ts";
 
@@ -23,6 +31,8 @@ export interface FabricSpec {
   readonly hasFastPath: boolean;
   /** The hosts run Docker with its firewall, and the containers are Docker's. Otherwise CNI attaches them. */
   readonly hasDocker?: boolean;
+  /** With Docker: the hosts form a Swarm, and the containers are the tasks of two services. */
+  readonly hasSwarm?: boolean;
   /** Policies restrict both containers in both directions. */
   readonly hasPolicy?: boolean;
   /** The client uses a service address. */
@@ -39,11 +49,13 @@ const label = { key: "app", value: "measured" };
 export async function openFabric(cleanup: AsyncDisposableStack, spec: FabricSpec): Promise<PacketPath[]> {
   const pair = openHostPair(cleanup);
   const engines = spec.hasDocker ? await startEngines(cleanup, pair) : undefined;
+  if (engines && spec.hasSwarm) formSwarm(engines);
   await startNodes(cleanup, pair, engines, spec);
   const [first, second] = pair;
   const create = (name: string, number: number, backend: BackendName) => {
     const pool = spec.family === 4 ? `10.${100 + number}.0.0/16` : `fd60:0:0:${number}::/64`;
-    first.run(first.heddle("network", "create", name, "--pool", pool, "--backend", backend));
+    const swarm = spec.hasSwarm ? ["--swarm"] : [];
+    first.run(first.heddle("network", "create", name, "--pool", pool, "--backend", backend, ...swarm));
     return pool;
   };
   const { backends, idleNetworks = 0 } = spec;
@@ -53,8 +65,14 @@ export async function openFabric(cleanup: AsyncDisposableStack, spec: FabricSpec
   for (const [index, backend] of backends.entries()) {
     const pool = create(backend, idleNetworks + index, backend);
     if (spec.hasPolicy) applyPolicy(first, backend);
-    const client = await (engines ? runOnDocker(engines[0], backend, pool) : attach(first, backend));
-    const server = await (engines ? runOnDocker(engines[1], backend, pool) : attach(second, backend));
+    const start = (side: 0 | 1) => {
+      if (!engines) return attach(pair[side], backend);
+      return spec.hasSwarm
+        ? runTask(engines[0], engines[side], backend)
+        : runOnDocker(engines[side], backend, pool);
+    };
+    const client = await start(0);
+    const server = await start(1);
     await waitFor(
       `the routes of ${backend}`,
       () => isRouted(first, server, backend) && isRouted(second, client, backend),

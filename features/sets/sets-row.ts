@@ -1,0 +1,53 @@
+/** The row `sets` of `heddle status`. Pure. */
+import { type ComponentStatus, problemRows } from "../../api/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
+import { ago, count, someOf } from "../../base/text/index.ts";
+import { nearEnd } from "../../daemon/process/index.ts";
+import type { RegistryReads } from "../../registry/index.ts";
+import { accessorOf, currentReport } from "./records.ts";
+
+type Tokens = Pick<RegistryReads["acl"]["tokens"], "get">;
+
+/** The servers restore a set with the rights of the token that applied it. */
+function tokenProblems(set: string, declared: string, tokens: Tokens, nowMs: number): Problem[] {
+  const token = tokens.get(accessorOf(declared));
+  const end =
+    token?.expiresAtMs === undefined
+      ? undefined
+      : nearEnd({ ...token, expiresAtMs: token.expiresAtMs }, nowMs);
+  if (end === undefined) return [];
+  const summary = `the ACL token that applied set ${set} ${end}`;
+  const fix = "run `heddle apply` with its file again, and with a token that does not expire";
+  return [{ code: "acl-token-expiring", subject: set, summary, fix }];
+}
+
+/** `records` are those of records.ts, by their key after `sets/`. */
+export function setsComponent(
+  records: ReadonlyMap<string, string>,
+  tokens: Tokens,
+  nowMs: number,
+): readonly ComponentStatus[] {
+  const sets = [...records].flatMap(([key, text]) => {
+    const [kind, name = ""] = key.split("/");
+    return kind === "declared"
+      ? [{ name, text, ...currentReport(text, records.get(`reports/${name}`)) }]
+      : [];
+  });
+  if (sets.length === 0) return [];
+  const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));
+  if (problems.length > 0)
+    return problemRows("sets", [
+      {
+        code: "set-not-restored",
+        summary: someOf(problems, 1),
+        fix: "run `heddle apply` with its file again",
+      },
+    ]);
+  const ending = sets.flatMap(({ name, text }) => tokenProblems(name, text, tokens, nowMs));
+  if (ending.length > 0) return problemRows("sets", ending);
+  const [last] = sets
+    .flatMap(({ name, restored }) => (restored ? { name, ...restored } : []))
+    .toSorted((a, b) => b.atMs - a.atMs);
+  const note = last ? `; restored ${last.members} of set ${last.name} ${ago(nowMs - last.atMs)}` : "";
+  return [{ name: "sets", state: "ok", summary: `${count(sets.length, "set")} as declared${note}` }];
+}

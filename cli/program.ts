@@ -32,6 +32,7 @@ import { definePeer } from "./definitions/peer.ts";
 import { definePolicy } from "./definitions/policy.ts";
 import { defineRecover } from "./definitions/recover.ts";
 import { defineRender } from "./definitions/render.ts";
+import { defineRoute } from "./definitions/route.ts";
 import { defineService } from "./definitions/service.ts";
 import { defineSetup } from "./definitions/setup.ts";
 import { defineSnapshot } from "./definitions/snapshot.ts";
@@ -98,6 +99,7 @@ const groups: Readonly<Record<string, readonly Definition[]>> = {
     defineEncryption,
     defineIpam,
     definePeer,
+    defineRoute,
     defineBgp,
   ],
   "Services and keys:": [

@@ -3,7 +3,7 @@
  * every subscriber for nothing.
  *
  * - `fabric`: the store's own keys and values under `ipam/networks/`, `ipam/blocks/`, `ipam/statics/`,
- *   `catalog/nodes/`, `bgp/peers/`, `peers/gateways/` and `service-addresses/public/`
+ *   `catalog/nodes/`, `bgp/peers/`, `peers/gateways/`, `routes` and `service-addresses/public/`
  * - `peers/<node>`: the store's own keys and values under `peers/served/<node>/`; only for that node
  * - `service/<name>`: `<node>/<id>` (both percent-encoded) → ServiceViewItem; for the members of a selector that a
  *   policy names also `groupProgressKey` → GroupProgressItem

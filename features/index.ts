@@ -21,6 +21,7 @@ export type { ShownPeer } from "./peers/shown-peer.ts";
 export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
 export { planPurge, purge } from "./purge.ts";
 export { rollBack } from "./rollback.ts";
+export type { ShownRoute } from "./routes/server/shown-route.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";
 export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";

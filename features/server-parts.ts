@@ -44,6 +44,7 @@ import { leaseLengthsPart } from "./lease-lengths/part.ts";
 import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
+import { routesPart } from "./routes/server/part.ts";
 import { setsPart } from "./sets/part.ts";
 import { tenantsPart } from "./tenants/server/part.ts";
 
@@ -80,6 +81,7 @@ export const serverParts: readonly ServerPart[] = [
   encryptionPart,
   leaseLengthsPart,
   peersPart,
+  routesPart,
   tenantsPart,
   setsPart,
   consulMovePart,

@@ -202,6 +202,7 @@ export { registrationWarnings, tagOverrideWarning } from "./registration-warning
 export { Registry } from "./registry.ts";
 export { RegistryWriter } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";
+export { routedRanges, routesKey } from "./routes-record.ts";
 export { AutopilotSettings } from "./servers/autopilot-settings.ts";
 export { pulseLimits } from "./servers/pulse-limits.ts";
 export { ServerPresence } from "./servers/server-presence.ts";

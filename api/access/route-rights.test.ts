@@ -69,6 +69,8 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/heddle/peers/*": { body: {} },
     "/v1/heddle/bgp/peers": { body: { name } },
     "/v1/heddle/bgp/peers/*": { body: {} },
+    "/v1/heddle/routes": { body: { range: "10.0.5.0/24", via: [] } },
+    "/v1/heddle/routes/*": { body: {} },
     "/v1/heddle/discover": { query: "?need=/all" },
     "/v1/heddle/explain": { query: "?name=example.org" },
     "/v1/heddle/exports": { body: { services: [name] } },

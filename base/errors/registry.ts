@@ -27,6 +27,7 @@ import { policyCodes } from "./codes/policy.ts";
 import { registrarCodes } from "./codes/registrar.ts";
 import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
+import { routeCodes } from "./codes/route.ts";
 import { setCodes } from "./codes/set.ts";
 import { storeCodes } from "./codes/store.ts";
 import { tenantCodes } from "./codes/tenant.ts";
@@ -35,6 +36,7 @@ export const errorCodes = [
   ...addrCodes,
   ...apiCodes,
   ...bgpCodes,
+  ...routeCodes,
   ...cliCodes,
   ...cniCodes,
   ...moveCodes,

@@ -18,6 +18,10 @@ export class MachineView {
     return this.#tenancy.ofName(name) === this.tenant;
   }
 
+  ownsNetwork(name: string): boolean {
+    return this.#tenancy.ofNetwork(name) === this.tenant;
+  }
+
   /** Returns the network of an address in the tenant's pools. */
   ownNetworkAt(address: string): string | undefined {
     return this.#tenancy.ofAddress(address) === this.tenant ? this.#tenancy.networkAt(address) : undefined;

@@ -45,6 +45,8 @@ export interface FabricUse {
   readonly hasLinks?: boolean;
   readonly hasRelayList?: boolean;
   readonly hasPeers?: boolean;
+  /** The ranges of the routes. */
+  readonly routes?: readonly string[];
   readonly hasEphemeralTokens?: boolean;
   readonly encryptsPublicPaths?: boolean;
   readonly hasLeaseLengths?: boolean;
@@ -199,6 +201,7 @@ const features = {
     isUsed: (use) => use.movesFromConsul,
     isServerOnly: true,
   },
+  routes: { title: "routes through gateways", since: "0.10.0", isUsed: (use) => !!use.routes?.length },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 

@@ -11,6 +11,7 @@ import {
   nodesPrefix,
   publicAddressPrefix,
   type Release,
+  routesKey,
   wireguardPeerKeys,
 } from "../../registry/index.ts";
 import type { Retention } from "../agent/view-mirror.ts";
@@ -28,6 +29,7 @@ const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
 const publicPart = [publicAddressPrefix, "public-addresses"] as const;
 const gatewayPart = [wireguardPeerKeys.gateways, "peers"] as const;
 const encryptionPart = [encryptionKey, "encryption"] as const;
+const routesPart = [routesKey, "routes"] as const;
 
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
@@ -35,7 +37,7 @@ export function withheldBy(server: Pick<Release, "capabilities">): Capability[] 
 }
 
 export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
-  const withheld = [...parts, clusterPart, publicPart, gatewayPart, encryptionPart].filter(
+  const withheld = [...parts, clusterPart, publicPart, gatewayPart, encryptionPart, routesPart].filter(
     ([, capability]) => !offers(server, capability),
   );
   return {

@@ -167,6 +167,10 @@ const ofCapabilities = {
     keys: ["beside-consul"],
     options: ["consul", "init --beside-consul", "join --beside-consul"],
   },
+  routes: {
+    undo: ({ routes = [] }) => routes.map((range) => command("route rm", range)),
+    options: ["route"],
+  },
 } satisfies Readonly<Record<Capability, WayBack>>;
 
 /** The features that concern one machine, so that no other one needs to know them. */

@@ -1,5 +1,6 @@
 /** The backend of the API's routes for the address plan and the nodes. Runs on servers. */
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { knownTenant, tenantOfNetwork, tenantOfNetworkName } from "../../base/tenancy/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
@@ -26,13 +27,14 @@ export function fabricBackend(
   issuer: Pick<CertificateIssuer, "forget" | "validUntilMs">,
   reports: Pick<NodeReports, "share">,
   questions: PoolSources["questions"],
+  routed: () => readonly Cidr[] = () => [],
 ): FabricBackend {
   const drawPools: FabricBackend["drawPools"] = async (network, families, avoided) =>
     (await import("./addresses/free-pools.ts")).drawFreePools(
       { pools, registry, questions },
       network,
       families,
-      avoided,
+      [...(avoided ?? []), ...routed()],
     );
   const assertSuitsSwarms: FabricBackend["assertSuitsSwarms"] = async (action, network) => {
     const before = (await pools.networks()).find(({ name }) => name === network.name);
@@ -51,6 +53,7 @@ export function fabricBackend(
       registry.serviceRanges,
       "create",
       registry.publicAddresses.ranges,
+      routed(),
     );
     assertFabricOffers(registry, action, { networks: [spec] });
     const tenant = tenantOfNetwork(spec);
@@ -112,6 +115,7 @@ export function fabricBackend(
           registry.serviceRanges,
           "update",
           registry.publicAddresses.ranges,
+          routed(),
         );
       return pools.updateNetwork(name, changes);
     },

@@ -1,6 +1,6 @@
 /**
  * A backup of everything in a store that must outlast it: the contents of a snapshot, and also ACLs, the fabric's
- * authority with its key, revocations, networks, the address plan, peers, and the addresses of services. It turns another store
+ * authority with its key, revocations, networks, the address plan, peers, routes, and the addresses of services. It turns another store
  * into the same fabric, so anyone who has it can impersonate any node.
  *
  * It excludes data that would be wrong or dangerous later: sessions and other data with leases, data that agents report
@@ -22,6 +22,7 @@ import {
   declaredSetsPrefix,
   isSnapshotRecord,
   type Registry,
+  routesKey,
   type SnapshotRecord,
   serviceAddressPrefix,
   snapshotRecords,
@@ -38,6 +39,7 @@ const prefixes = [
   "ipam/",
   bgpPeersPrefix,
   wireguardPeerKeys.root,
+  routesKey,
   serviceAddressPrefix,
   federationPrefix,
 ];

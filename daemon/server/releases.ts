@@ -4,7 +4,7 @@ import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { parseJson, shellWord } from "../../base/text/index.ts";
-import { BgpPeerStore } from "../../bgp/index.ts";
+import { type BgpPeer, bgpLimits, bgpPeersPrefix } from "../../bgp/index.ts";
 import {
   assertOffered,
   capabilities,
@@ -27,6 +27,8 @@ import {
   narrowedTokens,
   type RegistryReads,
   type RegistryWriter,
+  routedRanges,
+  routesKey,
   wireguardPeerKeys,
 } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
@@ -57,11 +59,15 @@ export function assertFabricOffers(registry: RegistryReads, action: string, use:
 }
 
 /**
- * Gives a node no address in a network whose backend, isolation or denied ranges it lacks, nor in a tenant's if it lacks tenants.
+ * Gives a node no address in a network whose backend, isolation, routes or denied ranges it lacks, nor in a tenant's if it lacks tenants.
  * Such a node may join after the network was created. It would send the packets of an encrypted network in clear, let them
  * into a denied range, or mix the names of tenants.
  */
-export function guardedPools(pools: PoolAuthority, registry: RegistryReads): PoolService {
+export function guardedPools(
+  pools: PoolAuthority,
+  registry: RegistryReads,
+  routesOf: (network: string) => readonly string[] = () => [],
+): PoolService {
   const assertCarries = async (name: string, network: string) => {
     const node = registry.node(name);
     const release = node?.fabric?.release;
@@ -70,6 +76,7 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
     const use = {
       networks: record ? [{ backend: record.backend, policy: record.policy, deny: record.deny ?? [] }] : [],
       hasTenants: !!tenantOfNetwork(record),
+      routes: routesOf(network),
     };
     const [shortfall] = findShortfalls(use, membersOf([node]));
     if (!shortfall) return;
@@ -124,24 +131,26 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
 }
 
 async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
-  const [networks, peers, relays, gateways, encryption, ephemeralTokens] = await Promise.all([
+  const [networks, peers, relays, gateways, encryption, ephemeralTokens, routes] = await Promise.all([
     pools.networks(),
-    new BgpPeerStore(store).list(),
+    store.range(bgpPeersPrefix, { limit: bgpLimits.peersMax }),
     writer.relayList(),
     store.range(wireguardPeerKeys.gateways, { limit: 1, keysOnly: true }),
     store.range(encryptionKey, { limit: 1 }),
     store.range(ephemeralTokensPrefix, { limit: 1, keysOnly: true }),
+    store.range(routesKey, { limit: 1 }),
   ]);
   const [setting] = encryption.items;
   return {
     networks,
     policies: registry.networkPolicies().map(policyOf),
     nodes: registry.nodes(),
-    bgpPeers: peers,
+    bgpPeers: peers.items.map(({ value }) => parseJson(value) as BgpPeer),
     hasServiceAddresses: registry.addressedServices().length > 0,
     hasPublicAddresses: registry.publicAddresses.records.values().some((each) => !each.releasedAtMs),
     hasRelayList: relays !== undefined,
     hasEphemeralTokens: ephemeralTokens.items.length > 0,
+    routes: routedRanges(routes.items[0]?.value),
     hasPeers: gateways.items.length > 0,
     encryptsPublicPaths:
       encryptionOf(setting && (parseJson(setting.value) ?? null)) === "on" &&

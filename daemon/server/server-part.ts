@@ -1,6 +1,7 @@
 /** A part of the server; process/part.ts describes the life cycle. A server keeps nothing on its host that needs a purge. */
 
 import type { LocalBackend, Meter, Operation, ServerBackends } from "../../api/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
 import type { ControlServer, ControlServerOptions } from "../../control/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
@@ -52,6 +53,8 @@ export interface ServerHooks {
   serverForgotten?(): void;
   /** Writes the policies of a backup. One part has this hook. */
   changePolicies?(change: PolicyChange): Promise<void>;
+  /** Returns the ranges of the routes, which no pool may overlap: all, or those of one network. */
+  routedRanges?(network?: string): readonly Cidr[];
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */

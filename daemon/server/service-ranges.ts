@@ -72,12 +72,13 @@ export function assertNoServiceRange(
   ranges: readonly Cidr[],
   verb: "create" | "update",
   publicRanges: readonly IpRange[] = [],
+  routed: readonly Cidr[] = [],
 ): void {
   for (const { cidr: pool } of pools) {
+    const among = (used: readonly Cidr[], what: string) =>
+      used.filter((each) => cidrOverlaps(each, pool)).map((range) => `${range}, the range of ${what}`)[0];
     const use =
-      ranges
-        .filter((each) => cidrOverlaps(each, pool))
-        .map((range) => `${range}, the range of service addresses`)[0] ?? publicUseOf(pool, publicRanges);
+      among(ranges, "service addresses") ?? among(routed, "a route") ?? publicUseOf(pool, publicRanges);
     if (use)
       throw new FabricError(
         "IPAM_NETWORK_INVALID",

@@ -249,7 +249,7 @@ export const ownedKinds = [
     keys: ["reports/backups"],
   },
   {
-    what: "the servers, links, BGP peers, ACL policies, login methods, and the settings of the fabric",
+    what: "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric",
     owner: "the operator",
     seenBy: "no tenant, apart from the addresses of the servers",
     atEnd: "It stays.",
@@ -277,6 +277,7 @@ export const ownedKinds = [
       "reports/clocks/",
       "reports/etcd/",
       "reports/servers/",
+      "routes",
       "running-time",
       "servers/",
       "service-addresses/ranges",

@@ -82,6 +82,7 @@ function samples(entries: Entries): Record<string, Sample> {
     "/v1/heddle/addresses/*": { rest: container },
     "/v1/heddle/apply": { body: { declaration: { set: name } } },
     "/v1/heddle/backups": { body: { file: "backup" } },
+    "/v1/heddle/routes": { body: { range: "10.0.5.0/24", via: ["n1"], nodes: true } },
     "/v1/heddle/bgp/peers": { body: { name, address: "10.77.1.1", as: 65_000, nodes: ["n1"] } },
     "/v1/heddle/discover": { query: "?need=/all" },
     "/v1/heddle/encryption": { body: { setting: "off" } },

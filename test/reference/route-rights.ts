@@ -115,6 +115,10 @@ const rows = `
 /v1/heddle/bgp/peers | GET | operator:read | - | no no yes no
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes no
 /v1/heddle/bgp/peers/* | PUT DELETE | operator:write | - | no no yes no
+/v1/heddle/routes | GET | operator:read | - | no no yes no
+/v1/heddle/routes | POST | operator:write | - | no no yes no
+/v1/heddle/routes/* | GET | operator:read | - | no no yes no
+/v1/heddle/routes/* | PUT DELETE | operator:write | - | no no yes no
 /v1/heddle/public-addresses | GET | operator:read | - | no no yes no
 /v1/heddle/public-addresses/kubernetes/* | DELETE | operator:write | - | no no yes no
 /v1/heddle/public-addresses/released/* | DELETE | operator:write | - | no no 400 no

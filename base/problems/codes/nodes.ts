@@ -57,6 +57,14 @@ export const nodeProblems = {
   "relay-refused": {},
   /** Peers cannot connect to this gateway, or cannot reach some containers. */
   "peers-failing": { isForDoctor: true },
+  /** No gateway of a route answers this node. */
+  "route-without-gateway": {},
+  /** Only one of the gateways of a route answers this node. */
+  "route-without-spare": {},
+  /** This node is a gateway of a route, and does not reach its range. */
+  "gateway-without-exit": {},
+  /** This node ignores a route that overlaps a pool or the service addresses, or cannot probe its gateways. */
+  "route-unusable": {},
   /** BIRD does not run, or refuses its configuration. */
   "bgp-failing": {},
   /** A BGP session is not established. */

@@ -130,6 +130,8 @@ export const serverProblems = {
   "public-address-failing": {},
   /** A gateway for peers is down, or has left the fabric. */
   "gateway-down": { isForDoctor: true },
+  /** A service is registered in the range of a route that lacks a working gateway. */
+  "routed-service-unreachable": {},
   /** A health check is critical, or has a warning. */
   "check-failing": {},
   /** Clients ask for a service or a container that is gone. */

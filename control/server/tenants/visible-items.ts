@@ -14,6 +14,7 @@ import {
   networkPoliciesPrefix,
   parseContainerService,
   publicAddressPrefix,
+  routesKey,
   serviceOfOwner,
 } from "../../../registry/index.ts";
 import { datacenterViews } from "../../federation/federation-views.ts";
@@ -86,10 +87,23 @@ function isHidden(scope: MachineView, prefix: string, rest: string, key: string,
   }
 }
 
+/** A tenant's machine learns only the routes of the networks that it can have containers in. */
+function routesOfTenant(scope: MachineView, json: string): string | undefined {
+  const routes = (JSON.parse(json) as { readonly networks: readonly { readonly name: string }[] }[])
+    .map((route) => ({
+      ...route,
+      nodes: false,
+      networks: route.networks.filter(({ name }) => scope.ownsNetwork(name)),
+    }))
+    .filter(({ networks }) => networks.length > 0);
+  return routes.length > 0 ? JSON.stringify(routes) : undefined;
+}
+
 function fabricItem(scope: MachineView, key: string, json: string): string | undefined {
   const after = (prefix: string) => key.slice(prefix.length).replace(/\/.*/s, "");
   // With a router's password, the node could announce any address.
   if (key.startsWith(bgpPeersPrefix)) return scope.tenant === undefined ? json : undefined;
+  if (key === routesKey) return scope.tenant === undefined ? json : routesOfTenant(scope, json);
   if (key.startsWith(tenantsPrefix)) return scope.hidesOwner(after(tenantsPrefix)) ? "{}" : json;
   if (key.startsWith(networkPoliciesPrefix))
     return scope.hidesNetwork(decodeURIComponent(after(networkPoliciesPrefix))) ? undefined : json;

@@ -22,6 +22,7 @@ import {
   networkPoliciesPrefix,
   nodesPrefix,
   publicAddressPrefix,
+  routesKey,
   wireguardPeerKeys,
 } from "../../../registry/index.ts";
 import {
@@ -49,6 +50,7 @@ const prefixes: readonly string[] = [
   publicAddressPrefix,
   encryptionKey,
   tenantsPrefix,
+  routesKey,
 ];
 /** The entries that a change of policies writes. */
 const policyPrefixes = [ipamKeys.networks, networkPoliciesPrefix, clusterPoliciesPrefix, committedChangeKey];

@@ -93,7 +93,7 @@ export const backendsPart = serverPart({
     settings: settingsPart,
   },
   async open(
-    { options, clock, log, teardown },
+    { options, clock, log, teardown, parts },
     {
       storage: { store },
       catalog,
@@ -110,7 +110,9 @@ export const backendsPart = serverPart({
     const acl = serverAcl(store, registry, clock, settings.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
-    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports, questions);
+    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports, questions, () =>
+      parts.hooks.flatMap((hooks) => hooks.routedRanges?.() ?? []),
+    );
     const authorities = authorityBackend(authority.issuer);
     const loadAddresses = async () =>
       (await import("../addresses/address-backend.ts")).addressBackend({

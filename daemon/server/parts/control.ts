@@ -90,7 +90,11 @@ export const controlPart = serverPart({
       limits: options.limits?.controlServer ?? {},
       registry,
       writer,
-      pools: foreign.watching(guardedPools(plan.pools, registry)),
+      pools: foreign.watching(
+        guardedPools(plan.pools, registry, (network) =>
+          parts.hooks.flatMap((hooks) => hooks.routedRanges?.(network) ?? []),
+        ),
+      ),
       leave: (node, epoch) =>
         removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch),
       store,

@@ -109,6 +109,14 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   ),
   "pod-network-refused": nothing,
   "public-address-failing": own,
+  "routed-service-unreachable": nothing,
+  "route-without-gateway": named(
+    (names) => `no gateway to ${names} works, so containers do not reach that range`,
+    askOperator,
+  ),
+  "route-without-spare": nothing,
+  "gateway-without-exit": nothing,
+  "route-unusable": nothing,
   "gateway-down": named(
     (names) => `the gateway of peer ${names} is down or gone, so the peer may have no connection`,
     "remove the peer with `heddle peer rm` and add it with another gateway, or ask the operator",

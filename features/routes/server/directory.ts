@@ -1,0 +1,196 @@
+/** The routes in the store, and what the nodes report about them. Runs on servers. */
+import { type ComponentStatus, problemRows } from "../../../api/index.ts";
+import { type Cidr, cidrContains, isIp, parseIp, rangeCidrs } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
+import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
+import { assertFabricOffers, type NodeReports } from "../../../daemon/server/index.ts";
+import type { NetworkRecord } from "../../../ipam/index.ts";
+import { containerNameKind, fabricNodeName, type RegistryReads, routesKey } from "../../../registry/index.ts";
+import { putRecord, readKeys, type Store, type StoreItem, update } from "../../../store/index.ts";
+import { type RouteRecord, type RouteSpec, readRoutes, specOf } from "../route.ts";
+import { shareShape } from "../share.ts";
+import { checkRoute, defineRoute, parseRange, type RoutedNetwork, type RouteInput } from "./check-route.ts";
+import { type ShownRoute, showRoute } from "./shown-route.ts";
+
+export interface DirectorySources {
+  readonly store: Store;
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly registry: RegistryReads;
+  readonly reports: Pick<NodeReports, "share">;
+  readonly networks: () => Promise<readonly NetworkRecord[]>;
+}
+
+const attemptsMax = 8;
+
+export class RouteDirectory {
+  readonly #sources: DirectorySources;
+
+  constructor(sources: DirectorySources) {
+    this.#sources = sources;
+  }
+
+  async list(): Promise<ShownRoute[]> {
+    const networks = await this.#sources.networks();
+    return (await this.#read()).map((route) => this.#show(route, networks));
+  }
+
+  async specs(): Promise<RouteSpec[]> {
+    const networks = await this.#sources.networks();
+    return (await this.#read()).map((route) => specOf(route, networks));
+  }
+
+  /** @throws ROUTE_INVALID, ROUTE_NOT_FOUND */
+  async get(text: string): Promise<ShownRoute> {
+    const range = parseRange(text);
+    const found = (await this.list()).find((route) => route.range === range);
+    if (!found) throw notFound("show", range);
+    return found;
+  }
+
+  /** @throws ROUTE_INVALID */
+  define(input: RouteInput): RouteSpec {
+    return defineRoute(input, (node) => fabricNodeName(this.#sources.registry, node));
+  }
+
+  /** @throws ROUTE_INVALID, ROUTE_EXISTS, ROUTE_LIMIT, CONTROL_CAPABILITY_MISSING */
+  check(route: RouteSpec, networks: readonly RoutedNetwork[], routes: readonly RouteSpec[]): void {
+    const { registry } = this.#sources;
+    checkRoute(route, {
+      networks,
+      routes: routes.filter(({ range }) => range !== route.range),
+      serviceRanges: registry.serviceRanges,
+      publicRanges: registry.publicAddresses.ranges.flatMap(rangeCidrs),
+      node: (name) => registry.node(name),
+    });
+    assertFabricOffers(registry, `define route ${route.range}`, { routes: [route.range] });
+  }
+
+  /** @throws the errors of `check` */
+  add(input: RouteInput): Promise<ShownRoute> {
+    const route = this.define(input);
+    return this.#write(route.range, (current) => {
+      if (!current) return route;
+      throw new FabricError("ROUTE_EXISTS", `add route ${route.range}: it exists already`, {
+        fix: `change it with \`heddle route update ${shellWord(route.range)}\``,
+      });
+    });
+  }
+
+  /** Replaces the given fields. @throws ROUTE_NOT_FOUND, and the errors of `check` */
+  update(text: string, change: Partial<Omit<RouteInput, "range">>): Promise<ShownRoute> {
+    const range = parseRange(text);
+    return this.#write(range, (current) => {
+      if (!current) throw notFound("update", range);
+      return this.define({ ...current, ...change });
+    });
+  }
+
+  /** Creates or changes a route of a declaration. @throws the errors of `check` */
+  put(route: RouteSpec): Promise<ShownRoute> {
+    return this.#write(route.range, () => route);
+  }
+
+  /** @throws ROUTE_INVALID, ROUTE_NOT_FOUND */
+  async remove(text: string): Promise<void> {
+    const range = parseRange(text);
+    await update(this.#sources.store, routesKey, contention(range), (item) => {
+      const routes = decode(item);
+      const rest = routes.filter((route) => route.range !== range);
+      if (rest.length === routes.length) throw notFound("remove", range);
+      // Without the key, no process loads this feature.
+      const write =
+        rest.length > 0 ? putRecord(routesKey, rest) : ({ op: "delete", key: routesKey } as const);
+      return { writes: [write] };
+    });
+  }
+
+  /** Names the services in the ranges for which a node has no gateway. The nodes report the routes themselves. */
+  status(ranges: readonly Cidr[]): ComponentStatus[] {
+    const { registry } = this.#sources;
+    const unserved = new Set(registry.nodes().flatMap(({ name }) => this.#shareOf(name)?.unserved ?? []));
+    const problems = ranges
+      .filter((range) => unserved.has(range))
+      .flatMap((range): Problem[] => {
+        const names = this.#servicesIn(range);
+        if (names.length === 0) return [];
+        const summary = `the route ${range} lacks a working gateway, so some clients do not reach service ${someOf(names)}`;
+        return [
+          {
+            code: "routed-service-unreachable",
+            summary,
+            fix: `see \`heddle route show ${shellWord(range)}\``,
+          },
+        ];
+      });
+    return problemRows("routed services", problems);
+  }
+
+  #servicesIn(range: Cidr): string[] {
+    const { registry } = this.#sources;
+    const isInRange = (address: string) => isIp(address) && cidrContains(range, parseIp(address));
+    return [...registry.serviceNames().keys()].filter((name) =>
+      registry
+        .service(name)
+        .some(
+          ({ node, service }) =>
+            service.kind !== containerNameKind && isInRange(service.address || node.address),
+        ),
+    );
+  }
+
+  async #write(range: Cidr, decide: (current: RouteSpec | undefined) => RouteSpec): Promise<ShownRoute> {
+    const { store, clock } = this.#sources;
+    const { record, networks } = await update(store, routesKey, contention(range), async (item) => {
+      const networks = await this.#sources.networks();
+      const routes = decode(item);
+      const current = routes.find((each) => each.range === range);
+      const route = decide(current && specOf(current, networks));
+      const specs = routes.map((each) => specOf(each, networks));
+      this.check(route, networks, specs);
+      const record: RouteRecord = {
+        ...route,
+        networks: networks
+          .filter(({ name }) => route.networks.includes(name))
+          .map(({ name, createdAtMs }) => ({ name, createdAtMs })),
+        changedAtMs: Math.max(clock.wallMs(), (current?.changedAtMs ?? 0) + 1),
+      };
+      const all = [...routes.filter((each) => each !== current), record];
+      const sorted = all.toSorted((a, b) => (a.range < b.range ? -1 : 1));
+      return { writes: [putRecord(routesKey, sorted)], record, networks };
+    });
+    return this.#show(record, networks);
+  }
+
+  async #read(): Promise<RouteRecord[]> {
+    const [item] = await readKeys(this.#sources.store, [routesKey]);
+    return decode(item);
+  }
+
+  #show(route: RouteRecord, networks: readonly NetworkRecord[]): ShownRoute {
+    const { registry } = this.#sources;
+    return showRoute(route, networks, { registry, shareOf: (node) => this.#shareOf(node) });
+  }
+
+  #shareOf(node: string) {
+    const share = this.#sources.reports.share(node, "routes", shareShape);
+    return share?.isCurrent ? share.value : undefined;
+  }
+}
+
+function decode(item: StoreItem | undefined): RouteRecord[] {
+  return readRoutes(item && parseJson(item.value));
+}
+
+function contention(range: Cidr) {
+  const error = () =>
+    new FabricError("ROUTE_EXISTS", `write route ${range}: other requests keep changing the routes; retry`);
+  return { attemptsMax, error };
+}
+
+function notFound(verb: string, range: Cidr): FabricError {
+  return new FabricError("ROUTE_NOT_FOUND", `${verb} route ${range}: no route has exactly this range`, {
+    fix: "see `heddle route ls`",
+  });
+}

@@ -195,6 +195,8 @@ export interface Kernel {
   links(): Promise<readonly Link[]>;
   /** Returns one link by name or index, without a dump; undefined when there is none. */
   link(link: string | number): Promise<Link | undefined>;
+  /** Returns false if the link is down, is gone, or has lost its carrier. Absent in a kernel that carries no packets. */
+  hasCarrier?(linkIndex: number): boolean;
   /** Without floating addresses (see `address.put`), which cause no events either. */
   addresses(linkIndex?: number): Promise<readonly Address[]>;
   /** Absent in a kernel that carries no packets. */

@@ -1,8 +1,10 @@
-/** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON. */
+/** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON, apart from `extension`. */
 import type { Cidr, Ip, Mac, Vni } from "../base/addr/index.ts";
 import type { Isolation } from "../base/reach/index.ts";
 import type { UdpEndpoint } from "../kernel/index.ts";
 import type { AttachedEndpoint } from "./endpoint/spec.ts";
+import type { TableEntry } from "./entry/table-entry.ts";
+import type { NftObject } from "./nft/syntax.ts";
 
 export type { Isolation };
 
@@ -154,6 +156,19 @@ export interface TunnelPorts {
   readonly endpoints: readonly UdpEndpoint[];
 }
 
+/** Returns the entries with which the network's backend would lead the prefix to the node; none if it cannot. */
+export type Carrier = (network: FabricNetwork, remote: RemoteNode, prefix: Cidr) => readonly TableEntry[];
+
+/** Kernel state whose code only some fabrics load (features/routes/). Its functions are pure, so the same object has the same results. */
+export interface DesiredExtension {
+  /** The ranges to which its routes lead another way than the host's, so that a strict rp_filter would drop their packets. */
+  readonly ranges: readonly Cidr[];
+  /** Returns further entries. Their routes are in `extensionTables`. */
+  entries(desired: NodeDesired, carry: Carrier): readonly TableEntry[];
+  /** Returns the objects of the table `inet heddle` with further rules. */
+  table(objects: readonly NftObject[]): NftObject[];
+}
+
 export interface NodeDesired {
   readonly self: FabricSelf;
   readonly networks: readonly FabricNetwork[];
@@ -183,4 +198,5 @@ export interface NodeDesired {
   readonly publicRanges?: readonly Cidr[];
   /** The public addresses that are on no LAN of this node. They get a route like that of `serviceRanges`. */
   readonly publicRoutes?: readonly Cidr[];
+  readonly extension?: DesiredExtension;
 }

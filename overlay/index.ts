@@ -20,6 +20,8 @@ export {
 } from "./backends/index.ts";
 export type {
   AnnouncedPrefix,
+  Carrier,
+  DesiredExtension,
   FabricNetwork,
   FabricSelf,
   NodeDesired,
@@ -40,6 +42,8 @@ export {
   containerMac,
   endpointAlias,
   endpointOfAlias,
+  extensionRulePriority,
+  extensionTables,
   gateway4,
   gatewayOf,
   gatewaysMax,
@@ -57,6 +61,7 @@ export {
   vxlanDevice,
   wireguardPeersLink,
 } from "./entry/ownership.ts";
+export type { TableEntry } from "./entry/table-entry.ts";
 export {
   type FastPathStatus,
   type FastPathUnknown,
@@ -95,8 +100,10 @@ export {
   type PathMonitor,
   type PathObservation,
 } from "./monitor/index.ts";
-export { fixedRefusals, refusalCountsSet, refusalLogGroup } from "./nft/refusals.ts";
+export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/refusals.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
+export type { NftObject } from "./nft/syntax.ts";
+export * as nftSyntax from "./nft/syntax.ts";
 export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
 export type { DemandSource } from "./path/path-demand.ts";
 export type { PathChoice, PathWithHistory } from "./path/path-history.ts";

@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../api/index.ts";
-import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { type Cidr, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import { detach } from "../../base/defects/index.ts";
 import { type Fault, faultOf, faultOfMessage } from "../../base/errors/index.ts";
@@ -62,6 +62,14 @@ interface MeshEvents {
   hasEarlierServer(): boolean;
 }
 
+/** What the mesh carries besides the blocks. */
+export interface FurtherTraffic {
+  /** By node. */
+  readonly prefixes: ReadonlyMap<string, readonly Cidr[]>;
+  /** The nodes whose paths must not rest. */
+  readonly wanted: readonly string[];
+}
+
 export class NodeWireguard {
   readonly #options: NodeWireguardOptions;
   readonly #link: string;
@@ -88,6 +96,7 @@ export class NodeWireguard {
   #isEphemeral = false;
   /** Another node with the published key, which a server of an earlier release has accepted. */
   #keySharedWith: string | undefined;
+  #further: FurtherTraffic = { prefixes: new Map(), wanted: [] };
   #keyCheck: Timer | undefined;
   #keyProblem: Fault | undefined;
 
@@ -179,6 +188,13 @@ export class NodeWireguard {
       remotes: this.#remotes,
       vxlanSenders: sites.senders(this.#remotes, desired.networks),
     };
+  }
+
+  carry(further: FurtherTraffic): void {
+    if (isDeepStrictEqual(further, this.#further)) return;
+    this.#further = further;
+    this.#seen = undefined;
+    this.#events?.onChange();
   }
 
   /** Handles a server's refusal of the hello. If another node has the key, the next hello has a new one. */
@@ -299,7 +315,7 @@ export class NodeWireguard {
       this.#mesh.follow({
         self,
         privateKey: this.#key.privateKeyFor(key),
-        nodes: isMember ? sites.meshNodes() : [],
+        nodes: isMember ? sites.meshNodes(this.#further.prefixes) : [],
       });
   }
 
@@ -322,7 +338,8 @@ export class NodeWireguard {
       dataDir,
       link: { name: this.#link, port: wireguard.port, allowsWireguardGo: wireguard.allowsWireguardGo },
       demand: {
-        isWanted: (node) => this.#events?.demand.isWanted(node) ?? false,
+        isWanted: (node) =>
+          this.#further.wanted.includes(node) || (this.#events?.demand.isWanted(node) ?? false),
         isDown: (node) => this.#events?.demand.isDown(node) ?? false,
       },
       budget: {

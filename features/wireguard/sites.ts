@@ -4,7 +4,7 @@
  *
  * Cost: a fabric without any public address computes only the senders, once per view.
  */
-import { type Ip, isPublicIp } from "../../base/addr/index.ts";
+import { type Cidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
 import { offers, releaseOfNode } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import {
@@ -80,12 +80,14 @@ export class Sites {
     this.#allSenders = this.#sendersExcept(new Set());
   }
 
-  /** Returns all members of the mesh, this node included. */
-  meshNodes(): MeshNode[] {
+  /** Returns all members of the mesh, this node included. `further` has their prefixes that are no blocks. */
+  meshNodes(further?: ReadonlyMap<string, readonly Cidr[]>): MeshNode[] {
     return [...this.view.nodes.values()].flatMap(({ name, fabric }) => {
       if (!fabric?.wireguard) return [];
       const { wireguard, epoch, underlay } = fabric;
-      const prefixes = (this.view.prefixes.get(name) ?? []).map(({ cidr }) => cidr);
+      const prefixes = (this.view.prefixes.get(name) ?? [])
+        .map(({ cidr }) => cidr)
+        .concat(further?.get(name) ?? []);
       const far = this.areSeveral ? this.others.get(name) : undefined;
       return [{ ...wireguard, name, epoch, underlay, prefixes, ...(far && { far }) }];
     });

@@ -32,7 +32,7 @@ import { RecentRuns } from "../nft/recent-runs.ts";
 import type { NftCommands } from "../nft/table-changes.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
-import { openLanPort } from "../packets/lan-port.ts";
+import { hasCarrier, openLanPort } from "../packets/lan-port.ts";
 import { openPacketPort } from "../packets/packet-port.ts";
 import { openSynSocket } from "../packets/syn-socket.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
@@ -114,6 +114,10 @@ export class NetlinkKernel implements Kernel {
 
   async link(link: string | number): Promise<Link | undefined> {
     return seekLink(this.#socket, link);
+  }
+
+  hasCarrier(linkIndex: number): boolean {
+    return hasCarrier(this.#socket, linkIndex);
   }
 
   async addresses(linkIndex?: number): Promise<readonly Address[]> {

@@ -49,10 +49,11 @@ export function readRule(body: Buffer): Rule | undefined {
   const from = readBlock(attributes, fra.source, body.readUInt8(2));
   const to = readBlock(attributes, fra.destination, body.readUInt8(1));
   const inLink = readText(attributes, fra.inLink);
-  const fwmark = readU32(attributes, fra.mark);
+  // Linux omits a mark of 0, even with a mask.
+  const fwmark = readU32(attributes, fra.mark) ?? 0;
   const fwmask = readU32(attributes, fra.mask) ?? fullMask;
   const suppressPrefix = readU32(attributes, fra.suppressPrefix) ?? noSuppression;
-  const isMarked = fwmark !== undefined && (fwmark !== 0 || attributes.get(fra.mask) !== undefined);
+  const isMarked = fwmark !== 0 || attributes.get(fra.mask) !== undefined;
   return {
     family: body.readUInt8(0) === addressFamily.ipv4 ? 4 : 6,
     priority: readU32(attributes, fra.priority) ?? 0,

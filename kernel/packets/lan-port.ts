@@ -110,7 +110,7 @@ function drain(fd: number, buffer: Buffer, read: typeof readLanFrame): readonly 
 }
 
 /** Any other failure says nothing about the link, and must not cost the node its addresses. */
-function hasCarrier(netlink: NetlinkSocket, linkIndex: number): boolean {
+export function hasCarrier(netlink: NetlinkSocket, linkIndex: number): boolean {
   try {
     const answer = netlink.ask("ip link show", messageType.getLink, (writer) =>
       writeLinkHeader(writer, linkIndex),

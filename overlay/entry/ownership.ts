@@ -31,6 +31,18 @@ export const poolTable = 7272;
 export const announcedTable = 7072;
 /** Priorities of the two rules of each pool; plan/pool-entries.ts explains how they work together. */
 export const poolRulePriority = { claimedHere: 7271, claimed: 7272, unclaimed: 7273 } as const;
+const plainTable = 7472;
+const encryptedTable = 7473;
+const hostsTable = 7474;
+const repliesTable = 7475;
+/** The tables and priorities of a `DesiredExtension`. Its rules precede those of plan/wireguard-entries.ts. */
+export const extensionTables = { plainTable, encryptedTable, hostsTable, repliesTable } as const;
+export const extensionRulePriority = {
+  transit: poolRulePriority.claimedHere - 6,
+  replies: poolRulePriority.claimedHere - 5,
+  hosts: poolRulePriority.claimedHere - 4,
+  pools: poolRulePriority.claimedHere - 3,
+} as const;
 /** Routes up to this metric take precedence over those that BIRD has learned. */
 export const hostMetricMax = 4999;
 

@@ -17,6 +17,7 @@
  *
  * Source: networking/ip-sysctl.rst in the kernel's documentation.
  */
+import { cidrOverlaps, cidrPrefix } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation, Link, LinkSettingName } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
@@ -76,7 +77,8 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
 
   const ofHost = carryingLinks(desired, observed);
   const devices = observed.links.filter(isDevice);
-  for (const link of ofHost.filter(isStrict)) desire(link, [["ipv4/rp_filter", loose]]);
+  for (const link of new Set([...ofHost, ...divertedLinks(desired, observed)].filter(isStrict)))
+    desire(link, [["ipv4/rp_filter", loose]]);
   for (const device of devices) desire(device, deviceSettings(device.detail));
   for (const endpoint of desired.endpoints) desire(links.get(endpoint.hostIfname), hostSettings(endpoint));
   if (
@@ -122,6 +124,14 @@ function carryingLinks(desired: NodeDesired, observed: NodeObserved): Link[] {
   return observed.links.filter(
     (link) => link.name !== "lo" && !isOurs(link) && (underlay.has(link.index) || towards.has(link.index)),
   );
+}
+
+/** Links by which the host reaches a range of the extension. */
+function divertedLinks({ extension }: NodeDesired, { links, hostRouting }: NodeObserved): Link[] {
+  const routes = extension?.ranges.flatMap((range) =>
+    hostRouting.routes.filter(({ to }) => cidrPrefix(to) > 0 && cidrOverlaps(to, range)),
+  );
+  return links.filter(({ index }) => routes?.some(({ linkIndex }) => linkIndex === index));
 }
 
 const known = new WeakMap<NodeObserved["paths"], ReadonlySet<number>>();

@@ -19,6 +19,7 @@ import {
 import type { NodeDesired } from "../desired.ts";
 import {
   announcedTable,
+  extensionTables,
   isDevice,
   isGateway,
   isHostEnd,
@@ -96,7 +97,8 @@ export async function observe(
   const devices = links.filter((link) => isDevice(link) && link.detail.kind === "vxlan");
   const fdb = (await Promise.all(devices.map(({ index }) => kernel.fdb(index)))).flat();
   const paths = await cache.paths(kernel, desired, foreignState(links, addresses, main, rules.flat()));
-  const routes = [...main, ...pools, ...announced, ...encrypted, ...local];
+  const further = await Promise.all(Object.values(extensionTables).map((table) => kernel.routes({ table })));
+  const routes = [...main, ...pools, ...announced, ...encrypted, ...local, ...further.flat()];
   const dumps = { links, addresses, routes, neighbours, fdb, rules: rules.flat() };
   const hostRouting = hostRoutingOf([...main, ...fallback], dumps.rules);
   return { links, addresses, ...sortOut(dumps), hostRouting, paths, proven };

@@ -36,7 +36,7 @@ export class DesignCache {
 
 function isSame(a: NodeDesired, b: NodeDesired): boolean {
   if (a.self !== b.self || a.networks !== b.networks || a.remotes !== b.remotes) return false;
-  if (a.published !== b.published || a.announced !== b.announced) return false;
+  if (a.published !== b.published || a.announced !== b.announced || a.extension !== b.extension) return false;
   if (a.serviceRanges !== b.serviceRanges || a.publicRoutes !== b.publicRoutes) return false;
   return a.endpoints.length === b.endpoints.length && a.endpoints.every((each, i) => each === b.endpoints[i]);
 }

@@ -14,7 +14,7 @@ import {
   type DeviceLink,
   isSourceEncrypted,
 } from "../backends/index.ts";
-import type { FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../desired.ts";
+import type { Carrier, FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../desired.ts";
 import { isOurs, vxlanDevice } from "../entry/ownership.ts";
 import { entryLink, type TableEntry } from "../entry/table-entry.ts";
 import type { TablesObserved } from "../observed/observed.ts";
@@ -76,6 +76,15 @@ export function designRemotes(
   const hasMesh = desired.remotes.some(({ tunnel }) => tunnel?.isVxlanClosed) && devices.has(vxlanDevice);
   if (probes.length > 0 || hasMesh) used.add(vxlanDevice);
   for (const entry of [...probes, ...wireguardEntries(desired, shared)]) put("WireGuard", entry);
+  const carry: Carrier = (network, remote, prefix) => {
+    const carried = backendOf(network)?.carry(remote, prefix, { ...shared, network });
+    return carried?.kind === "entries" ? carried.entries : [];
+  };
+  for (const entry of desired.extension?.entries(desired, carry) ?? []) {
+    const link = entryLink(entry) ?? "";
+    used.add(link);
+    if (!taken.has(link)) put("routes", entry);
+  }
   // A port needs its bridge.
   for (const { link, bridge } of devices.values()) if (bridge && used.has(link.name)) used.add(bridge);
   const needed = [...devices.values()].filter(({ link }) => used.has(link.name));

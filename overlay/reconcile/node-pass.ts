@@ -355,7 +355,8 @@ export class NodePass {
     const ofDocker = this.#docker.commands(desired, closure !== undefined);
     if (ofDocker.length === 0 && this.#packetTable.isSettledFor(source))
       return { commands: [], desiredTable: [] };
-    const desiredTable = nodeTable({ ...input, ...this.#fenceOf(desired) });
+    const objects = nodeTable({ ...input, ...this.#fenceOf(desired) });
+    const desiredTable = desired.extension?.table(objects) ?? objects;
     return { commands: [...this.#packetTable.commands(desiredTable, source), ...ofDocker], desiredTable };
   }
 

@@ -1,0 +1,17 @@
+/** The numbers by which the kernel and other nodes recognize the packets of routes. Releases must agree on those of probes. */
+import { hash } from "node:crypto";
+import type { Cidr } from "../../../base/addr/index.ts";
+
+/** The bit of the mark with which a packet skips the routes, and a gateway's reply takes a tunnel. */
+export const replyMark = 0x400;
+
+export const gatewayProbePorts = { sourcePort: 7275, port: 7276 } as const;
+/** The nflog group from which the agent reads the answers. */
+export const gatewayLogGroup = 7276;
+/** The headers of IPv4 and TCP with the options of a probe, and no payload. */
+export const gatewayProbeBytes = 44;
+
+/** Returns the sequence number of the probes for a range. An answer acknowledges the next one. */
+export function probeSequence(range: Cidr): number {
+  return hash("sha256", `route ${range}`, "buffer").readUInt32BE() >>> 1;
+}

@@ -1,0 +1,160 @@
+/**
+ * What one node does for the routes of the fabric: the input of its kernel entries, packet filter and WireGuard peers. Pure.
+ *
+ * A node takes part in a route as its gateway, as a relay, or because it has clients. Other nodes get nothing of it.
+ */
+import { type Cidr, cidrFamily, cidrOverlaps, hostCidr } from "../../../base/addr/index.ts";
+import type { FabricView } from "../../../daemon/agent/index.ts";
+import type { NetworkRecord } from "../../../ipam/index.ts";
+import { backendOf } from "../../../overlay/index.ts";
+import type { FabricIdentity } from "../../../registry/index.ts";
+import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyNoGateway } from "../route.ts";
+import type { TransitAddress } from "../transit-addresses.ts";
+import { rangeWithout } from "./range-without.ts";
+
+/** A route in which this node takes part. */
+export interface Involvement {
+  readonly route: RouteRecord;
+  readonly networks: readonly NetworkRecord[];
+  /** The nodes of `via` that can be gateways, in order. */
+  readonly gateways: readonly string[];
+  readonly isRelay: boolean;
+  /** The host's own packets take the route. A gateway never sends its own through another one. */
+  readonly capturesHost: boolean;
+}
+
+export interface NodeRoute {
+  readonly range: Cidr;
+  /** `exit`: a gateway that reaches the range. One that does not is a client of the others. */
+  readonly role: "exit" | "relay" | "client";
+  /** The gateway to which this node sends. Absent on an exit, and if there is none. */
+  readonly gateway?: string | undefined;
+  /** On an exit: the only links by which the packets may leave. Absent: any. */
+  readonly exitLinks?: readonly string[] | undefined;
+  readonly pools: readonly Cidr[];
+  /** Those of `pools` that must use WireGuard. */
+  readonly encrypted: readonly Cidr[];
+  /** The admitted networks whose blocks may be routed without a tunnel. */
+  readonly directNetworks: readonly string[];
+  /** The transit addresses of the admitted hosts, unless this node is only a client. */
+  readonly hosts: readonly Cidr[];
+  /** The parts of the range to which this host's own packets take the route. */
+  readonly captured: readonly Cidr[];
+}
+
+/** A range, or the pools of one, that has just lost its route. It stays guarded until its flows and prefixes are gone. */
+export type RetiredRoute = Pick<NodeRoute, "range" | "pools">;
+
+/** A node that exchanges probes with this one. */
+export interface Partner extends Pick<FabricIdentity, "underlay" | "vtepMac" | "vxlanPort" | "zone"> {
+  readonly name: string;
+  readonly addresses: readonly Cidr[];
+}
+
+export interface Routing {
+  readonly own: TransitAddress;
+  readonly routes: readonly NodeRoute[];
+  readonly retired: readonly RetiredRoute[];
+  readonly partners: readonly Partner[];
+  /** A node without a tunnel in the desired state may get VXLAN. That is never so between sites. */
+  readonly isOneSite: boolean;
+}
+
+export interface RoutingInput {
+  readonly self: string;
+  readonly view: FabricView;
+  readonly transit: ReadonlyMap<string, TransitAddress>;
+  readonly involvements: readonly Involvement[];
+  /** The routes of earlier results, as far as they may have left something behind. */
+  readonly former: readonly RetiredRoute[];
+  /** The addresses that the host must keep reaching by itself. */
+  readonly uncaptured: readonly Cidr[];
+  readonly isOneSite: boolean;
+  exitLinksOf(range: Cidr): readonly string[] | undefined;
+  /** Returns this node's own name if it is an exit. */
+  gatewayOf(involvement: Involvement): string | undefined;
+}
+
+/** Returns a pool that the route would take from the fabric. Servers refuse both, unless they arrive at once. */
+export function overlappedPool({ range }: RouteRecord, { pools }: FabricView): Cidr | undefined {
+  return pools.find((pool) => cidrOverlaps(pool, range));
+}
+
+/** `used` names the networks in which this node has addresses. */
+export function involvementsOf(
+  self: string,
+  routes: readonly RouteRecord[],
+  view: FabricView,
+  used: ReadonlySet<string>,
+): Involvement[] {
+  const { wireguard, tenant } = view.nodes.get(self)?.fabric ?? {};
+  const isRelay = wireguard?.isRelay === true && !wireguard.isRelayRefused && tenant === undefined;
+  return routes.flatMap((route) => {
+    if (overlappedPool(route, view)) return [];
+    const networks = admittedNetworks(route, view.networks.values()).filter(hasTunnels);
+    const gateways = route.via.filter((name) => whyNoGateway(view.nodes.get(name)) === undefined);
+    const isGateway = gateways.includes(self);
+    const capturesHost = route.nodes && tenant === undefined && !isGateway;
+    const takesPart = isGateway || isRelay || capturesHost || networks.some(({ name }) => used.has(name));
+    return takesPart ? [{ route, networks, gateways, isRelay, capturesHost }] : [];
+  });
+}
+
+/** Returns undefined if the node has nothing to do. */
+export function planRouting(input: RoutingInput): Routing | undefined {
+  const { self, transit, involvements, former, isOneSite } = input;
+  const own = transit.get(self);
+  const routes = involvements.map((each) => nodeRoute(each, input));
+  const retired = former.flatMap(({ range, pools }) => {
+    const current = routes.find((route) => route.range === range);
+    const lost = pools.filter((pool) => !current?.pools.includes(pool));
+    return current && lost.length === 0 ? [] : [{ range, pools: lost }];
+  });
+  if (!own || routes.length + retired.length === 0) return undefined;
+  return { own, routes, retired, partners: partnersOf(input), isOneSite };
+}
+
+/** Returns the prefixes that WireGuard must send to each member, besides its blocks. */
+export function meshPrefixes(routing: Routing | undefined): ReadonlyMap<string, readonly Cidr[]> {
+  const { partners = [], routes = [] } = routing ?? {};
+  const rangesOf = (node: string) =>
+    routes.flatMap(({ range, gateway }) => (gateway === node ? [range] : []));
+  return new Map(partners.map(({ name, addresses }) => [name, [...addresses, ...rangesOf(name)]]));
+}
+
+function nodeRoute(involvement: Involvement, input: RoutingInput): NodeRoute {
+  const { route, networks, isRelay, capturesHost } = involvement;
+  const { range } = route;
+  const chosen = input.gatewayOf(involvement);
+  const role = chosen === input.self ? "exit" : isRelay ? "relay" : "client";
+  const poolsOf = (some: readonly NetworkRecord[]) => some.flatMap((network) => poolsFor(range, network));
+  const isOperators = (name: string) => input.view.nodes.get(name)?.fabric?.tenant === undefined;
+  const hosts =
+    route.nodes && role !== "client" ? [...input.transit].filter(([name]) => isOperators(name)) : [];
+  return {
+    range,
+    role,
+    gateway: role === "exit" ? undefined : chosen,
+    exitLinks: role === "exit" ? input.exitLinksOf(range) : undefined,
+    pools: poolsOf(networks),
+    encrypted: poolsOf(networks.filter((network) => backendOf(network)?.encrypts)),
+    directNetworks: networks.filter((network) => backendOf(network)?.usesSharedLinks).map(({ name }) => name),
+    hosts: hosts.map(([, address]) => hostCidr(address[cidrFamily(range)])),
+    captured: capturesHost ? rangeWithout(range, input.uncaptured) : [],
+  };
+}
+
+/** A client knows only its gateways. A gateway or a relay answers every node. */
+function partnersOf({ self, view, transit, involvements }: RoutingInput): Partner[] {
+  const servesAll = involvements.some(({ gateways, isRelay }) => isRelay || gateways.includes(self));
+  const names = new Set(servesAll ? transit.keys() : involvements.flatMap(({ gateways }) => gateways));
+  const hasIpv6Hosts = involvements.some(({ route }) => route.nodes && cidrFamily(route.range) === 6);
+  return [...names].flatMap((name) => {
+    const fabric = view.nodes.get(name)?.fabric;
+    const address = transit.get(name);
+    if (name === self || !fabric || !address || fabric.isRevoked) return [];
+    const { underlay, vtepMac, vxlanPort, zone } = fabric;
+    const addresses = [address[4], ...(servesAll && hasIpv6Hosts ? [address[6]] : [])].map(hostCidr);
+    return [{ name, underlay, vtepMac, vxlanPort, zone, addresses }];
+  });
+}

@@ -58,6 +58,7 @@ import { peersPart } from "./peers/agent/part.ts";
 import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
+import { routesPart } from "./routes/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
 import { tenantFloorPart } from "./tenants/agent/part.ts";
 import { tracePart } from "./trace/index.ts";
@@ -91,6 +92,7 @@ export const agentParts: readonly AgentPart[] = [
   conntrackRoomPart,
   fastPathPart,
   wireguardPart,
+  routesPart,
   bgpPart,
   pathsPart,
   publicAddressesPart,

@@ -31,6 +31,7 @@ const fabricRows = [
   "wireguard",
   "paths",
   "relay",
+  "routes",
 ];
 const workloadRows = [
   "containers",

@@ -11,6 +11,7 @@ import { ServiceBalancer } from "../../overlay/index.ts";
 import { flowsPart } from "../conntrack/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { publicAddressesPart } from "../public-addresses/agent/part.ts";
+import { routesPart } from "../routes/agent/part.ts";
 import { wireguardPart } from "../wireguard/part.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 import { UnreachableNodes } from "./unreachable-nodes.ts";
@@ -24,14 +25,20 @@ export const serviceAddressesPart = agentPart({
     hostRanges: rangesPart,
     policies: policyPart,
     publicAddresses: publicAddressesPart,
+    routes: routesPart,
     sweeper: flowsPart,
     wireguard: wireguardPart,
   },
   open(
     { options, kernel, clock, teardown },
-    { connection, dataplane, own, hostRanges, policies, publicAddresses, sweeper, wireguard },
+    { connection, dataplane, own, hostRanges, policies, publicAddresses, routes, sweeper, wireguard },
   ) {
-    const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
+    const unreachable = new UnreachableNodes({
+      wireguard,
+      clock,
+      view: () => dataplane.view,
+      isRouted: (ip) => routes()?.leadsTo(ip),
+    });
     teardown.add("unreachable nodes", () => unreachable.close());
     const balancer = new ServiceBalancer({
       kernel,

@@ -19,6 +19,8 @@ import type { NodeWireguard } from "../wireguard/node-wireguard.ts";
 export interface UnreachableNodesOptions {
   readonly wireguard: Pick<NodeWireguard, "spansNetworks" | "paths">;
   readonly view: () => Pick<FabricView, "nodes">;
+  /** True if a route leads containers of this node to the address. */
+  readonly isRouted?: (ip: Ip) => boolean | undefined;
   readonly clock: Clock;
 }
 
@@ -77,12 +79,13 @@ export class UnreachableNodes {
   }
 
   #unreachable(far: readonly RemoteNode[]): ReadonlyMap<string, readonly Ip[]> {
-    const { wireguard, view } = this.#options;
+    const { wireguard, view, isRouted } = this.#options;
     const endpoints = new Map(wireguard.paths.map((path) => [path.node, path.wireguard.endpoint]));
     const unreachable = far.filter(({ name, underlay }) => {
       const { port = 0, publicAddress } = view().nodes.get(name)?.fabric?.wireguard ?? {};
       return !underlay.some(
-        (ip) => ip === publicAddress?.ip || printEndpoint({ ip, port }) === endpoints.get(name),
+        (ip) =>
+          ip === publicAddress?.ip || isRouted?.(ip) || printEndpoint({ ip, port }) === endpoints.get(name),
       );
     });
     return new Map(unreachable.map(({ name, underlay }) => [name, underlay]));

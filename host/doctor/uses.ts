@@ -64,6 +64,8 @@ export interface HostUses {
   readonly wireguard?: { readonly link: string; readonly port: number; readonly isRelay: boolean };
   /** Port for WireGuard peers; absent unless this node is their gateway. */
   readonly peerPort?: number;
+  /** The ranges for which this node is a gateway, each with its link and the addresses of one of its clients. */
+  readonly routeExits?: readonly { readonly range: Cidr; readonly link: string; readonly client: Cidr }[];
   /** Pools whose packets arrive from other nodes without a tunnel. */
   readonly directPools?: readonly Cidr[];
   /** The fabric addresses at both ends of one such path per network and family. */

@@ -26,9 +26,12 @@ export interface Opening extends Fix {
   readonly isSafe: boolean;
 }
 
-/** Returns the links to which a tunnel leads: those of containers, or on a relay the tunnel itself. */
-export function tunnelExit({ packet: { inLink, outLink } }: RequiredFlow, wildcard: "+" | "*"): string {
-  return inLink === outLink ? inLink : `${hostPrefix}${wildcard}`;
+/** Returns the links to which a tunnel leads: those of containers, on a relay the tunnel itself, and on a gateway its exit. */
+export function tunnelExit(
+  { packet: { inLink, outLink = "" }, range }: RequiredFlow,
+  wildcard: "+" | "*",
+): string {
+  return inLink === outLink || range ? outLink : `${hostPrefix}${wildcard}`;
 }
 
 /** Removes duplicate commands. */

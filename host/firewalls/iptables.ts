@@ -57,9 +57,16 @@ function matchesFor(flow: RequiredFlow): readonly Command[] {
       // The second rule is for replies, if no rule accepts established connections.
       return [["-i", containers], ...(hook === "forward" ? [replyWords] : [])];
     case "replies":
-      return [replyWords];
+      return [flow.range ? replyWords.with(1, tunnelExit(flow, "+")) : replyWords];
     case "tunnel":
-      return [["-i", inLink, ...(hook === "forward" ? ["-o", tunnelExit(flow, "+")] : [])]];
+      return [
+        [
+          "-i",
+          inLink,
+          ...(hook === "forward" ? ["-o", tunnelExit(flow, "+")] : []),
+          ...(flow.range ? ["-d", flow.range] : []),
+        ],
+      ];
     case "direct":
       return [["-i", inLink, ...toContainers, "-s", `${pool}`]];
     case "public":

@@ -35,10 +35,18 @@ function ruleFor({ flow, filter, chain, before }: Blocked): Command {
         ...insert,
         ...from(inLink),
         ...(hook === "forward" ? ["oifname", `"${tunnelExit(flow, "*")}"`] : []),
+        ...(flow.range ? [ip, "daddr", flow.range] : []),
         "accept",
       ];
     case "replies":
-      return [...insert, ...toContainers, "ct", "state", "established,related", "accept"];
+      return [
+        ...insert,
+        ...(flow.range ? ["oifname", `"${tunnelExit(flow, "*")}"`] : toContainers),
+        "ct",
+        "state",
+        "established,related",
+        "accept",
+      ];
     case "direct":
       return [
         ...insert,

@@ -40,7 +40,15 @@ function fixFor(blocked: Blocked): Fix {
     case "outside":
       return allow("in", "on", containers);
     case "tunnel":
-      return allow("in", "on", inLink, "out", "on", tunnelExit(flow, "+"));
+      return allow(
+        "in",
+        "on",
+        inLink,
+        "out",
+        "on",
+        tunnelExit(flow, "+"),
+        ...(flow.range ? ["to", flow.range] : []),
+      );
     case "direct":
       return allow("in", "on", inLink, "out", "on", containers, "from", `${flow.pool}`);
     case "loopback":

@@ -106,6 +106,7 @@ const switches: Readonly<Record<Exclude<UndoneCapability, "cluster-policies">, S
     fabric.heddle("s1", "acl", "policy", "create", "--name", "reader", "--rules", 'operator = "read"');
     run("acl token create --templated-policy builtin/tenant:audit --policy reader")(fabric);
   },
+  routes: run("route add 10.0.5.0/24 --via h1 --network auto"),
   "node-host-names": (fabric) => putCatalog(fabric, "register", { Node: "rds", Address: "db.example.org" }),
 };
 

@@ -2,6 +2,7 @@
 import {
   type Cidr,
   cidrFamily,
+  cidrLast,
   cidrNth,
   type Family,
   familyOf,
@@ -23,6 +24,8 @@ export interface RequiredFlow {
   readonly packet: Packet;
   /** For `direct`: the pool whose packets arrive without a tunnel. */
   readonly pool?: Cidr;
+  /** For `tunnel` and `replies` on a gateway: the range of the route. */
+  readonly range?: Cidr;
   /** For `names`: the beginning of the interfaces' names, unless they are Heddle's. */
   readonly linkPrefix?: string;
   /** For `public`: the address that clients dial. */
@@ -66,7 +69,26 @@ export function requiredFlows(
     ...(underlayLink === undefined ? [] : nodeFlows(uses, underlayLink, addresses)),
     ...(uplink === undefined ? [] : peerFlows(uses, uplink)),
   ];
-  return [...flows, ...flows.flatMap(beforeRouting), ...serviceFlows(uses)];
+  return [...flows, ...flows.flatMap(beforeRouting), ...serviceFlows(uses), ...routeFlows(uses)];
+}
+
+/** A gateway forwards from each tunnel to the ranges of its routes. */
+function routeFlows({ routeExits = [], isVxlanClosed, wireguard }: HostUses): RequiredFlow[] {
+  const tunnels = [...(isVxlanClosed ? [] : [vxlanDevice]), ...(wireguard ? [wireguard.link] : [])];
+  return routeExits.flatMap(({ range, link, client }) => {
+    const from = cidrLast(client);
+    const to = cidrLast(range);
+    const flow = { purpose: `the route to ${range}`, range };
+    const sent = { hook: "forward", protocol: "tcp", port } as const;
+    return tunnels.flatMap((tunnel): RequiredFlow[] => [
+      { ...flow, kind: "tunnel", packet: { ...sent, from, to, inLink: tunnel, outLink: link } },
+      {
+        ...flow,
+        kind: "replies",
+        packet: { ...sent, ...reply, from: to, to: from, inLink: link, outLink: tunnel },
+      },
+    ]);
+  });
 }
 
 /** Filters of reserved addresses often list the default range, which lies in 240.0.0.0/4. */

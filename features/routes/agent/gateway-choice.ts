@@ -1,0 +1,93 @@
+/**
+ * Chooses the gateway of one route from the answers to its probes. Pure; the caller runs the rounds.
+ *
+ * The first gateway that answers is used. One that has failed gets its place back only after `returnRounds` of answers, because
+ * every change ends the open connections. Rounds are counted instead of time, so a stall of this node fails no gateway.
+ */
+import { routeLimits } from "../limits.ts";
+
+const { steadyRounds, gatewaySuspectProbes, gatewayMissesMax, newGatewayMissesMax, returnRounds } =
+  routeLimits;
+
+interface Health {
+  /** Rounds since its last answer. */
+  silentRounds: number;
+  hasAnswered: boolean;
+  /** Rounds of answers that it still owes after a failure. */
+  owedRounds: number;
+}
+
+export class GatewayChoice {
+  /** In the order of preference. */
+  #gateways = new Map<string, Health>();
+  #chosen: string | undefined;
+
+  /** `chosen` is the gateway of the previous process, whose connections go on. */
+  constructor(chosen?: string) {
+    this.#chosen = chosen;
+  }
+
+  /** Stays the same while no gateway answers, because packets may still pass where probes do not. */
+  get chosen(): string | undefined {
+    return this.#chosen;
+  }
+
+  /** The gateways that are known not to answer. */
+  get failed(): string[] {
+    return [...this.#gateways].filter(([, health]) => hasFailed(health)).map(([name]) => name);
+  }
+
+  /** True if the chosen gateway has answered lately. */
+  get isConfirmed(): boolean {
+    const health = this.#gateways.get(this.#chosen ?? "");
+    return health !== undefined && works(health);
+  }
+
+  /** Replaces the gateways. Those that remain keep their state. */
+  follow(names: readonly string[]): void {
+    const fresh = (): Health => ({ silentRounds: steadyRounds - 1, hasAnswered: false, owedRounds: 0 });
+    this.#gateways = new Map(names.map((name) => [name, this.#gateways.get(name) ?? fresh()]));
+    this.#choose();
+  }
+
+  /** Ends a round, and returns the gateways to probe in the next one, once per probe. */
+  round(hasAnswered: (gateway: string) => boolean): string[] {
+    for (const [name, health] of this.#gateways) {
+      const isAnswered = hasAnswered(name);
+      health.silentRounds = isAnswered ? 0 : health.silentRounds + 1;
+      health.hasAnswered ||= isAnswered;
+      health.owedRounds = hasFailed(health) ? returnRounds : Math.max(0, health.owedRounds - 1);
+    }
+    this.#choose();
+    return [...this.#gateways].flatMap(([name, health]) => Array<string>(probesFor(health)).fill(name));
+  }
+
+  #choose(): void {
+    const current = this.#gateways.get(this.#chosen ?? "");
+    const isKept = current !== undefined && !isSilent(current);
+    for (const [name, health] of this.#gateways) {
+      if (isKept && health === current) return;
+      if (!works(health) || (isKept && health.owedRounds > 0)) continue;
+      this.#chosen = name;
+      return;
+    }
+    if (!current) [this.#chosen] = this.#gateways.keys();
+  }
+}
+
+function isSilent({ silentRounds }: Health): boolean {
+  return silentRounds > gatewayMissesMax;
+}
+
+function works(health: Health): boolean {
+  return health.hasAnswered && !isSilent(health);
+}
+
+function hasFailed(health: Health): boolean {
+  return health.hasAnswered ? isSilent(health) : health.silentRounds > newGatewayMissesMax;
+}
+
+function probesFor(health: Health): number {
+  if (health.silentRounds >= steadyRounds && !isSilent(health)) return gatewaySuspectProbes;
+  return health.silentRounds % steadyRounds === steadyRounds - 1 ? 1 : 0;
+}

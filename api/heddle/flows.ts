@@ -55,6 +55,7 @@ export const flowShape = z
       .object({ address, port, service: name })
       .exactOptional()
       .describe("The service address or published port that the client dialled."),
+    gateway: name.describe("The node to which the client's node sends the packets of this route at present."),
     policy: name.describe("The first of `policies`."),
     policies: z
       .array(z.string())
@@ -63,7 +64,7 @@ export const flowShape = z
         "`NETWORK/NAME` of the policies that allow the flow, or that select an end and do not allow it.",
       ),
     rule: name.describe(
-      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `separate`, `not-router`, `routed-client`, `outside-query`, `unencrypted`, `unlabelled`, `unchecked`, `ended`, `dns` or `source:ROW`.",
+      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `separate`, `not-router`, `routed-client`, `outside-query`, `route`, `route-inbound`, `route-exit`, `unencrypted`, `unlabelled`, `unchecked`, `ended`, `dns` or `source:ROW`.",
     ),
     reason: name.describe("The cause in words. For an allowed flow: why a new one would not be allowed."),
     audit: z

@@ -156,7 +156,7 @@ function cellsOf({
     new Date(atMs).toTimeString().slice(0, 8),
     audit ? "audit" : verdict,
     endText(from),
-    query ?? reached,
+    query ?? (flow.gateway === undefined ? reached : `${reached} via gateway ${flow.gateway}`),
     query === undefined ? service : "DNS",
     both(from.network, to.network),
     both(from.node, to.node),

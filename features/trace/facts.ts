@@ -9,6 +9,7 @@ import type { NodePath } from "../../daemon/agent/index.ts";
 import type { ExplainedInstance } from "../../dns/index.ts";
 import type { ProbeResult, Route } from "../../kernel/index.ts";
 import type { EntryPath } from "../../overlay/index.ts";
+import type { RouteOf } from "../routes/agent/route-of.ts";
 import type { PolicyDecision } from "./policy.ts";
 
 /** One end of a connection. */
@@ -139,7 +140,9 @@ export interface SideFacts {
   /** Absent if the end is no container, or if this node has no such container. */
   readonly interface?: InterfaceFacts;
   readonly policies: readonly PolicyDecision[];
-  /** The path to the other end. */
+  /** Present if the other end is in the range of a route. */
+  readonly routed?: RouteOf;
+  /** The path to the other end; absent if it is the tunnel to a gateway. */
   readonly path?: PathFacts;
   /** The address that the other end sees, if it is not the sender's own. */
   readonly masqueradedAs?: Ip;

@@ -16,6 +16,7 @@ import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
+import { routesPart } from "../routes/agent/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
 import type { NodeSources } from "./node-sources.ts";
 import type { Tracer } from "./tracer.ts";
@@ -35,10 +36,25 @@ export const tracePart = agentPart({
     dns: dnsPart,
     peers: peersPart,
     room: conntrackRoomPart,
+    routes: routesPart,
   },
   open(
     { options, kernel, clock, log },
-    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns, peers, room },
+    {
+      engine,
+      cluster,
+      connection,
+      dataplane,
+      names,
+      ranges,
+      policies,
+      bgp,
+      services,
+      dns,
+      peers,
+      room,
+      routes,
+    },
   ) {
     let applied: NodeDesired | undefined;
     const sources: NodeSources = {
@@ -53,6 +69,7 @@ export const tracePart = agentPart({
       services,
       peers,
       conntrackRefusal: room,
+      routeOf: (source, destination) => routes()?.routeOf(source, destination),
       endpoints: dataplane.endpoints,
       reconciler: dataplane.reconciler,
       vxlanPort: options.vxlanPort,

@@ -11,6 +11,7 @@ import {
   type Reconciler,
   vxlanOverheadBytes,
 } from "../../overlay/index.ts";
+import type { RouteOf } from "../routes/agent/route-of.ts";
 import { isFabricTarget, traceLimits } from "./admission.ts";
 import { type BackendSources, readBackendPath, tunnelFacts } from "./backend-path.ts";
 import { endAt, nodeEnd } from "./ends.ts";
@@ -43,6 +44,8 @@ export interface SideSources
   readonly vxlanPort: number;
   readonly judges: readonly (PolicyJudge | AsyncPolicyJudge)[];
   readonly probes: Probes;
+  /** `source` is undefined for the node itself. */
+  readonly routeOf?: (source: Ip | undefined, destination: Ip) => RouteOf | undefined;
   /** The node sends no probe in a container's place, because its own packets pass the isolation of networks. */
   readonly probesOnlyFromContainers?: true;
   /** Returns why this node's knowledge of the fabric may be out of date. */
@@ -110,7 +113,9 @@ export async function readSender(
   const path = await readBackendPath(sources, { own, other, link, compared });
   const isSilent = live !== undefined && !hasAnswer(live.result);
   const { masquerade = false } = view().networks.get(own.network ?? "") ?? {};
-  const isMasqueraded = masquerade && path.kind === "outside" && path.source !== undefined;
+  const routed = sources.routeOf?.(found?.address, other.address);
+  const isMasqueraded =
+    (masquerade || routed?.kind === "exit") && path.kind === "outside" && path.source !== undefined;
   return {
     ...common,
     other,
@@ -120,9 +125,10 @@ export async function readSender(
       ...(name && { name: name.name }),
       ...((service || name?.instances.length) && { isService: true }),
     }),
-    path,
+    ...(routed && { routed }),
+    ...(routed?.kind !== "tunnel" && { path }),
     ...(isMasqueraded && { masqueradedAs: path.source }),
-    ...(isSilent
+    ...(isSilent && routed?.kind !== "tunnel"
       ? await readFirewalls(sources, { side: "sender", own, other, path, port, link })
       : { firewalls: [] }),
     ...(live ? { live: { ...live, ...(balanced && { service: balanced }) } } : { isProbeForbidden: true }),

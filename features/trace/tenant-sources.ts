@@ -50,6 +50,11 @@ export function tenantSources(sources: NodeSources, networks: TenantView): NodeS
     cluster: undefined,
     probesOnlyFromContainers: true,
     view: () => view,
+    // The routes of other networks stay unknown.
+    routeOf(source, destination) {
+      const routed = sources.routeOf?.(source, destination);
+      return source && routed?.kind !== "not admitted" ? routed : undefined;
+    },
     conntrackRefusal: (client, server) =>
       sources.conntrackRefusal?.(client, server, (network) => networks.owns(network)),
     endpoints: { list: () => endpoints.list().filter(({ request }) => networks.owns(request.network)) },

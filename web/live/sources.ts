@@ -15,6 +15,7 @@ import type {
 } from "../../api/index.ts";
 import type { TenantOverview } from "../../base/tenancy/index.ts";
 import type { AdmittedDatacenter, LinkStatus, LinkStore } from "../../control/index.ts";
+import type { ShownRoute } from "../../features/index.ts";
 import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
 import type { ListedPolicy } from "../../policy/index.ts";
 import type { HistoryRule } from "../../registry/index.ts";
@@ -52,6 +53,7 @@ export const sources = {
   instances: new WatchedFeed<InstanceShape>("/v1/heddle/watch/services", keyOnNode),
   nodes: new WatchedFeed<FabricNode>("/v1/heddle/watch/nodes", ({ name }) => name.toLowerCase()),
   networks: new PolledFeed<readonly NetworkRecord[]>("/v1/heddle/networks"),
+  routes: new PolledFeed<readonly ShownRoute[]>("/v1/heddle/routes"),
   policies: new PolledFeed<readonly ListedPolicy[]>("/v1/heddle/policies"),
   tenants: new PolledFeed<readonly TenantOverview[]>("/v1/heddle/tenants"),
   links: new PolledFeed<readonly LinkStatus[]>("/v1/heddle/links"),

@@ -11,6 +11,7 @@ import { LinkTo, Nothing, pairsOf, State, Tags } from "../widgets/text.tsx";
 import { Containers } from "./containers.tsx";
 import { Problems } from "./now/problems.tsx";
 import { PodPolicies, Policies, podPoliciesIn } from "./policies.tsx";
+import { Routes } from "./routes.tsx";
 
 /** Never rounds to 0 % or 100 %. */
 export function percentOf(share: number): string {
@@ -110,6 +111,7 @@ export function Networks() {
       <Loaded feed={sources.networks} what="networks">
         {(all) => <NetworkTable networks={all} empty={hint} />}
       </Loaded>
+      <Routes />
       <Problems problems={sources.fabric.value.value?.problems.filter(({ kind }) => kind === "pool") ?? []} />
     </>
   );
@@ -170,6 +172,7 @@ function Network(network: NetworkRecord) {
       <Section title="Pools">
         <Table label="Pools" rows={poolRows([network])} columns={poolColumns} keyOf={keyOf} empty="" />
       </Section>
+      <Routes network={name} />
       <Policies
         scope={name}
         empty={ofPods.length > 0 ? "The network has none of its own." : "No policy restricts its containers."}

@@ -52,7 +52,7 @@ export interface FlowLogOptions {
   readonly portRangeOf: NodeContainers["portRangeOf"];
   readonly knowledge: () => Pick<
     NodeKnowledge,
-    "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published"
+    "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published" | "gatewayOf"
   >;
   /** Start of the agent, if a policy was in audit mode then. */
   readonly auditsLostAtMs?: number;

@@ -30,6 +30,8 @@ export interface NodeKnowledge {
   /** By the service's name, as encoded in a URL. */
   readonly serviceAddresses: ReadonlyMap<string, ServiceAddress>;
   readonly published: readonly PublishedPort[];
+  /** Returns the gateway of the route that takes the packets of a container. */
+  readonly gatewayOf?: (source: Ip, destination: Ip) => string | undefined;
   readonly decisions: LocalDecisions;
   readonly traffic: Pick<Traffic, "findConnection">;
 }
@@ -90,6 +92,7 @@ export class FlowNamer {
       ...new Set(refusal?.policies ?? (record.refusal ? [] : decisions.flatMap(allowingPolicy))),
     ];
     const via = this.#via(connection);
+    const gateway = refusal ? undefined : this.#known.gatewayOf?.(source, destination);
     return {
       atMs,
       node,
@@ -99,6 +102,7 @@ export class FlowNamer {
       from,
       to,
       ...(via && { via }),
+      ...(gateway !== undefined && { gateway }),
       ...(policies[0] !== undefined && { policy: policies[0], policies }),
       ...(refusal && { rule: refusal.rule, reason: refusal.reason }),
       ...(record.refusal?.isAudit && { audit: auditOf(record.refusal) }),

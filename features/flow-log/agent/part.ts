@@ -19,6 +19,7 @@ import { type PublishedPort, refusalLogGroup } from "../../../overlay/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { egressNamesPart } from "../../egress-names/part.ts";
 import { policyPart } from "../../policy/agent/part.ts";
+import { routesPart } from "../../routes/agent/part.ts";
 import { serviceAddressesPart } from "../../service-addresses/part.ts";
 import { lazyCollector } from "../collector/lazy-collector.ts";
 import { ContainerHistory } from "./container-history.ts";
@@ -38,10 +39,11 @@ export const flowLogPart = agentPart({
     policies: policyPart,
     services: serviceAddressesPart,
     lookups: egressNamesPart,
+    routes: routesPart,
   },
   open(
     { kernel, clock, teardown },
-    { self, registrations, connection, dataplane, names, policies, services, lookups },
+    { self, registrations, connection, dataplane, names, policies, services, lookups, routes },
   ) {
     const { traffic } = kernel;
     const containers = new ContainerHistory(clock, (ip) => {
@@ -111,6 +113,7 @@ export const flowLogPart = agentPart({
         services: registrations.backend.services(),
         serviceAddresses: services.byName,
         published,
+        gatewayOf: (source, destination) => routes()?.routeOf(source, destination)?.gateway,
       }),
     };
     let opened: Promise<FlowLog> | undefined;

@@ -39,6 +39,7 @@ export function flowOfTenant(
     ...(port !== undefined && { port }),
     ...ends,
     ...(via && !dialled && { via }),
+    ...(isClient && flow.gateway !== undefined && { gateway: flow.gateway }),
     ...(policies[0] !== undefined && { policy: policies[0], policies }),
     ...(rule !== undefined && { rule }),
     ...(reason !== undefined && { reason }),

@@ -13,6 +13,7 @@ import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
+import type { RouteDirectory } from "../../routes/server/directory.ts";
 import type { TenantDirectory } from "../../tenants/server/directory.ts";
 import type { Section } from "./schema.ts";
 
@@ -23,6 +24,7 @@ export interface DeclarationHost
   readonly policies: StoredPolicies;
   readonly bgp: BgpPeerStore;
   readonly peers: PeerDirectory;
+  readonly routes: RouteDirectory;
   readonly tenants: () => Promise<TenantDirectory>;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;

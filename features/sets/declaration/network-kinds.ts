@@ -1,4 +1,4 @@
-/** The kinds of members that need the right `operator`: networks, policies, peers, BGP peers and exports. */
+/** The kinds of members that need the right `operator`: networks, policies, peers, BGP peers, routes and exports. */
 import { isDeepStrictEqual } from "node:util";
 import { FabricError } from "../../../base/errors/index.ts";
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
@@ -10,7 +10,8 @@ import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } fro
 import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertFitsGateway } from "../../peers/server/peer-records.ts";
-import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
+import type { RouteSpec } from "../../routes/route.ts";
+import { byName, type DeclarationHost, type Kind, secretOf, withoutEmpty } from "./kind.ts";
 import { declaredNetwork } from "./network-pools.ts";
 import type { Entry } from "./schema.ts";
 
@@ -173,6 +174,26 @@ export function bgpPeerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpP
       ...rest,
       ...(password !== undefined && source),
     }),
+  };
+}
+
+export function routeKind({ routes }: DeclarationHost): Kind<Entry<"routes">, RouteSpec> {
+  return {
+    title: "route",
+    define(entry) {
+      const spec = routes.define(entry);
+      return { name: spec.range, spec };
+    },
+    read: async () => byName(await routes.specs(), ({ range }) => range),
+    show: ({ range: _, ...rest }) => rest,
+    check: async (spec, after) =>
+      routes.check(spec, await after<Network>("networks"), await after<RouteSpec>("routes")),
+    // A route that leaves must free its range before an overlapping one is written.
+    replaces: () => false,
+    put: (spec) => routes.put(spec),
+    remove: ({ range }) => routes.remove(range),
+    // A route whose networks are all gone admits nobody, and cannot be declared.
+    declare: (spec) => (spec.nodes || spec.networks.length > 0 ? withoutEmpty(spec) : undefined),
   };
 }
 

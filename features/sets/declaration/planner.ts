@@ -19,7 +19,7 @@ import { setLimits } from "../limits.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
 import type { DeclarationHost, Kind } from "./kind.ts";
 import type { SetChange, SetMember } from "./member.ts";
-import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
+import { bgpPeerKind, exportKind, networkKind, peerKind, policyKind, routeKind } from "./network-kinds.ts";
 import { fillPools } from "./network-pools.ts";
 import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
 import { declarationShape, type Section } from "./schema.ts";
@@ -52,6 +52,7 @@ export class Planner {
       policies: policyKind(host),
       peers: peerKind(host),
       bgpPeers: bgpPeerKind(host),
+      routes: routeKind(host),
       keys: keyKind(host),
       services: serviceKind(host),
       queries: queryKind(host),

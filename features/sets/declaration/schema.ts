@@ -7,6 +7,7 @@ import { networkSpec } from "../../../api/index.ts";
 import { policyShape } from "../../../policy/index.ts";
 import { bgpPeerSpec } from "../../bgp/server/routes.ts";
 import { wireguardPeerSpec } from "../../peers/server/routes.ts";
+import { routeSpec } from "../../routes/server/routes.ts";
 import { declaredQuotas } from "./quotas.ts";
 
 const text = z.string();
@@ -117,6 +118,10 @@ export const declarationShape = z.strictObject({
   policies: z.array(policyShape).exactOptional().describe("The namespace of a policy is its network."),
   peers: z.array(wireguardPeerSpec).exactOptional().describe("Machines with a stock WireGuard client."),
   bgpPeers: z.array(peer).exactOptional(),
+  routes: z
+    .array(routeSpec)
+    .exactOptional()
+    .describe("Outside ranges that containers reach through gateway nodes."),
   exports: texts.describe("Services that linked datacenters can read; `*` stands for all."),
   queries: z.array(query).exactOptional().describe("Prepared queries."),
 });

@@ -7,6 +7,7 @@ import { count, formatNumber } from "../../../base/text/index.ts";
 import { bgpLimits } from "../../../bgp/index.ts";
 import { ipamLimits } from "../../../ipam/index.ts";
 import { registryLimits } from "../../../registry/index.ts";
+import { routeLimits } from "../../routes/limits.ts";
 import { setLimits } from "../limits.ts";
 
 /** In the other order, the first apply would remove the entries from the fabric. */
@@ -33,6 +34,7 @@ export function assertEntryCounts(
   const ofFabric: ReadonlyMap<string, readonly [max: number, fix: string]> = new Map([
     ["networks", [networksMax, "remove some, or raise limits.networks on the servers"]],
     ["bgpPeers", [bgpLimits.peersMax, "remove some"]],
+    ["routes", [routeLimits.routesMax, "join neighbouring ranges"]],
     ["queries", [registryLimits.queriesMax, "remove some"]],
   ] as const);
   const ofSet = [Math.floor(setLimits.setBytesMax / memberBytesMin), `move entries ${splitAdvice}`] as const;

@@ -5,6 +5,7 @@
 import type { HopKind } from "../hop.ts";
 import { bgp, learnedRoute } from "./bgp.ts";
 import { health, interfaceHop, name, peer, policy, server } from "./ends.ts";
+import { gateway } from "./gateway.ts";
 import { answer, connections, conntrack, container, firewall, size, underlay } from "./packets.ts";
 import { fdb, mtu, nat, neighbour, pathHop, route } from "./path.ts";
 import { everyInstance, service, serviceAnswer } from "./service.ts";
@@ -17,6 +18,7 @@ export const hopKinds: readonly HopKind[] = [
   health,
   service,
   policy,
+  gateway,
   pathHop,
   bgp,
   learnedRoute,

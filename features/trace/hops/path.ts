@@ -123,11 +123,12 @@ export const mtu: HopKind = {
 
 export const nat: HopKind = {
   hop: "nat",
-  judge: ({ side, own, other, masqueradedAs, published, port, service }) => {
+  judge: ({ side, own, other, masqueradedAs, published, port, service, routed }) => {
     if (published) return passed(`port ${port} leads to container port ${published.ip}:${published.port}`);
     // The rules of kube-proxy are not read; the probe of the ClusterIP tests them.
     if (side === "receiver" || !other || service?.namespace !== undefined) return undefined;
     if (service) return passed(`the destination ${service.address} becomes ${other.address}`);
+    if (routed?.kind === "tunnel") return undefined;
     return passed(
       masqueradedAs === undefined
         ? `no rule of Heddle changes the source ${own.address}`

@@ -51,8 +51,13 @@ function placeOf({ kind, address, service, container, node, names }: FlowEnd, in
 function Decision(flow: Flow) {
   const { verdict, audit, query, from, to, protocol, port } = flow;
   const { policies = [], reason } = audit ?? flow;
-  if (verdict === "allowed" && !audit)
-    return policies.length > 0 ? <span class="muted">policy {policies.join(", ")}</span> : null;
+  if (verdict === "allowed" && !audit) {
+    const notes = [
+      policies.length > 0 && `policy ${policies.join(", ")}`,
+      flow.gateway && `via gateway ${flow.gateway}`,
+    ].filter(Boolean);
+    return notes.length > 0 ? <span class="muted">{notes.join(" · ")}</span> : null;
+  }
   const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
   return (
     <>

@@ -17,6 +17,8 @@ export interface Setting {
   readonly enable?: (site: Site) => void;
   /** A command line that loads the firewall again, if the host has one. */
   readonly reload?: string;
+  /** Makes the node a gateway to both of its LANs. */
+  readonly isGateway?: boolean;
   /** Targets that plain Docker leaves open. Heddle must too, once the doctor's fixes are applied. */
   readonly open: readonly string[];
   /** The permitted differences, by their rows in SECURITY.md. Each pattern matches `STAGE: TARGET`, and must occur. */
@@ -85,6 +87,7 @@ export async function compareWithDocker(setting: Setting): Promise<void> {
   node.machine.sh("heddle init || systemctl is-active heddle");
   plain.runContainers("bridge");
   node.runContainers("heddle");
+  if (setting.isGateway) node.addRoutes();
   await compareAndFix("set-up");
 
   await Promise.all(sites.map((site) => site.reboot()));

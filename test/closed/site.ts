@@ -106,6 +106,18 @@ export class Site {
     }
   }
 
+  /** Adds routes to the second LAN and to the neighbour's, with this machine as their gateway. */
+  addRoutes(): void {
+    const ranges = [
+      "10.8.0.0/24",
+      "10.77.1.0/24",
+      ...(this.#hasIpv6 ? ["fd08::/64", "fd77:0:0:1::/64"] : []),
+    ];
+    const via = this.machine.host.name;
+    for (const range of ranges)
+      this.machine.sh(`heddle route add ${range} --via ${via} --network shop --nodes`);
+  }
+
   /** Removes all but the containers of Docker's default bridge. */
   removeNetworks(): void {
     const names = Object.entries(containers).flatMap(([name, network]) => (network === "bridge" ? [] : name));

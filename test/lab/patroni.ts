@@ -1,10 +1,9 @@
 /** A member of the Patroni cluster `pg`, with Debian's PostgreSQL. It uses the Consul agent of its host, and registers the service `pg`. */
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Background, run } from "./command.ts";
 import type { Host } from "./host.ts";
-
-const releases = "/usr/lib/postgresql";
+import { asPostgres, postgresBinDir } from "./postgres.ts";
 
 export class Patroni {
   readonly host: Host;
@@ -13,8 +12,7 @@ export class Patroni {
 
   constructor(host: Host, token: string) {
     this.host = host;
-    const binDirs = readdirSync(releases).map((release) => join(releases, release, "bin"));
-    this.#binDir = binDirs.find((each) => existsSync(join(each, "initdb"))) ?? releases;
+    this.#binDir = postgresBinDir();
     // PostgreSQL refuses to run as root, and only root can enter the folders of a laboratory.
     const home = `/run/patroni-${host.name}`;
     const settings = {
@@ -46,29 +44,7 @@ export class Patroni {
     mkdirSync(home);
     writeFileSync(join(home, "patroni.yml"), JSON.stringify(settings));
     run(["chown", "-R", "postgres:", home]);
-    // These namespaces end PostgreSQL and its segment of System V memory together with Patroni.
-    const contained = [
-      "unshare",
-      "--ipc",
-      "--pid",
-      "--fork",
-      "--kill-child",
-      "--mount-proc",
-      "sh",
-      "-c",
-      '"$@"; exit',
-      "sh",
-    ];
-    const asPostgres = [
-      "setpriv",
-      "--reuid=postgres",
-      "--regid=postgres",
-      "--clear-groups",
-      "env",
-      "-C",
-      home,
-    ];
-    this.process = host.start([...contained, ...asPostgres, "patroni", "patroni.yml"], { HOME: home });
+    this.process = host.start([...asPostgres(home), "patroni", "patroni.yml"], { HOME: home });
   }
 
   /** @throws if the statement fails */

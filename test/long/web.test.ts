@@ -158,6 +158,13 @@ test("a hidden tab closes its stream, and catches up", async () => {
   await row(page, "Services", "meanwhile");
 });
 
+test("a route appears with its gateway, among all networks and on the page of its own", async () => {
+  shop.heddle("route", "add", "10.0.5.0/24", "--via", "h2", "--network", "shop");
+  onTestFinished(() => void shop.heddle("route", "rm", "10.0.5.0/24"));
+  for (const view of ["#/networks", "#/networks/shop"])
+    await row(await open(view), "Routes", /10\.0\.5\.0\/24\s*h2.*shop/);
+});
+
 test("the name of a service is never shown as a command", async () => {
   const service = { ID: "odd", Name: "a; run `echo b`", Check: { TTL: "1h" } };
   await http("PUT", `${agent}/v1/agent/service/register`, JSON.stringify(service));

@@ -147,6 +147,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     ipset,
     ...docker,
     need("xz-utils", "xz", "unpacks the kernel's modules"),
+    need("nfs-kernel-server", "rpc.nfsd", "exports a folder that a host mounts through a route"),
     need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel of Debian"),
   ],
   bench: [

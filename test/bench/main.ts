@@ -53,6 +53,10 @@ const benches: Readonly<Record<string, Bench>> = {
     options: { paths: "direct,vxlan", rounds: "41" },
     measure: async (options) => (await import("./path.ts")).measurePath(options),
   },
+  gateway: {
+    title: "a stream through the gateway of a route, beside VXLAN and masquerading by hand",
+    measure: async () => (await import("./gateway.ts")).measureGateway(),
+  },
   peers: {
     title: "a WireGuard peer beside the same tunnel by hand, and 1,000 peers of one gateway",
     measure: async () => (await import("./peers.ts")).measurePeers(),

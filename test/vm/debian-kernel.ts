@@ -15,13 +15,17 @@ export interface DebianKernel {
 export const defaultKernels = ["linux-image-6.12-amd64", "linux-image-amd64"];
 
 const unpackMaxMs = 600_000;
-/** Those of networks, of the file system by which the machine reads the host's programs, and of the one that Docker's hosts need. */
+/** Those of networks, of NFS, of Docker's storage, and of the file system by which the machine reads the host's programs. */
 const moduleFolders = [
   "net/9p",
   "fs/9p",
   "fs/netfs",
   "fs/fscache",
   "fs/overlayfs",
+  "fs/nfs",
+  "fs/lockd",
+  "net/sunrpc",
+  "net/dns_resolver",
   "drivers/virtio",
   "lib",
   "crypto",

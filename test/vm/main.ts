@@ -7,16 +7,17 @@ import { projectRoot } from "../rules/source-files.ts";
 import { debianKernel, defaultKernels } from "./debian-kernel.ts";
 import { runInMachine } from "./machine.ts";
 
-const tests = ["wireguard", "fast-path", "compare", "peers"];
+const tests = ["wireguard", "fast-path", "compare", "peers", "routes"];
 const programs = [...tests, "swarm", "wireguard-speed"];
 const usage = `usage: npm run test:vm -- [--kernel METAPACKAGE] [PROGRAM…]
 
-Boots a kernel of Debian under QEMU and runs programs in it, by default the first four. Needs root.
+Boots a kernel of Debian under QEMU and runs programs in it, by default the first five. Needs root.
 
   wireguard        the kernel's WireGuard device, and a mesh of two members
   fast-path        two nodes with --fast-path; before Linux 6.6, its fallback
   compare          random hosts with VLANs and bonds, with and without the fast path
   peers            a peer behind NAT and its gateway
+  routes           an NFS mount through a gateway, and a route over the kernel's WireGuard
   swarm            Swarm's ingress mesh in front of a task in a network of Heddle
   wireguard-speed  instructions of the kernel's WireGuard through Heddle, beside the same tunnel by hand
 

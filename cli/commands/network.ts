@@ -1,10 +1,12 @@
 /** `heddle network create | update | ls | rm`. */
 
+import { randomBytes } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { tenantLabel } from "../../base/tenancy/index.ts";
 import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
+import { uniqueLocalBlock } from "../../host/index.ts";
 import {
   deniesMetadata,
   familiesOf,
@@ -23,6 +25,7 @@ import { print } from "../print.ts";
 import { table } from "../table.ts";
 
 interface PoolOptions {
+  readonly ipv6?: boolean;
   readonly pool?: readonly string[];
   readonly blockPrefix?: readonly string[];
 }
@@ -33,7 +36,6 @@ interface DenyOptions {
 }
 
 interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
-  readonly ipv6?: boolean;
   readonly tenant?: string;
   readonly backend?: BackendName;
   readonly mtu?: string;
@@ -72,10 +74,10 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
   const { label = [], removeLabel = [], separate, routedClients, deny, removeDeny, allowMetadata } = options;
-  const { docker, swarm } = options;
+  const { docker, swarm, ipv6 } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
-  const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
+  const given = poolSpecs(`update network ${JSON.stringify(name)}`, options);
   const hasLabels = label.length + removeLabel.length > 0;
   const denial = {
     ...(deny && { deny }),
@@ -86,8 +88,8 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   if (
     !hasLabels &&
     !hasDenial &&
-    pools.length === 0 &&
-    (separate ?? docker ?? swarm ?? routedClients) === undefined
+    given.length === 0 &&
+    (separate ?? docker ?? swarm ?? ipv6 ?? routedClients) === undefined
   )
     throw fail(
       "nothing to change; give --pool, --docker, --separate, --routed-clients, --deny, --label or another option of --help",
@@ -100,7 +102,10 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   }
   const removed = Object.fromEntries(removeLabel.map((key) => [key, null]));
   const client = connect(options);
-  const known = pools.length > 0 ? (await client.networks()).flatMap((each) => each.pools) : [];
+  const networks = given.length > 0 || ipv6 ? await client.networks() : [];
+  const known = networks.flatMap((each) => each.pools);
+  const own = networks.find((each) => each.name === name)?.pools ?? [];
+  const pools = ipv6 && !given.some(isIpv6) ? [...given, own.find(isIpv6) ?? newIpv6Pool()] : given;
   const fresh = pools.map(({ cidr }) => cidr).filter((cidr) => !known.some((pool) => pool.cidr === cidr));
   const warnings = options.http === undefined ? poolWarnings(fresh) : [];
   if (warnings.length > 0 && !options.force)
@@ -119,7 +124,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",
     );
-  if ((docker || swarm) && familiesOf(network).length > 1)
+  if ((docker || swarm) && !ipv6 && familiesOf(network).length > 1)
     process.stderr.write(
       `heddle: ${printable(name)} has IPv6, unlike a default network of Docker; let its servers listen on :: too, because clients such as HAProxy try only the first address of a name\n`,
     );
@@ -136,6 +141,14 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
   ];
   print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);
+}
+
+function isIpv6({ cidr }: { readonly cidr: string }): boolean {
+  return cidr.includes(":");
+}
+
+function newIpv6Pool(): { readonly cidr: string } {
+  return { cidr: uniqueLocalBlock(randomBytes(5)) };
 }
 
 function showPools({ pools }: NetworkRecord): string {

@@ -100,6 +100,7 @@ export function defineNetwork(program: Command): void {
       "add pools to a network, keep it in Docker, change what it reaches outside of the fabric and who reaches it from there, or change its labels",
       "heddle network update shop --pool 10.30.0.0/16",
       "heddle network update shop --docker",
+      "heddle network update shop --ipv6",
       "heddle network update shop --separate",
       "heddle network update shop --routed-clients firewall",
       "heddle network update shop --deny 192.168.0.0/16 --remove-deny 192.168.7.0/24",
@@ -112,6 +113,7 @@ export function defineNetwork(program: Command): void {
       "--block-prefix <length...>",
       "prefix length of the address blocks that nodes take from a pool, one value per added pool",
     )
+    .option("--ipv6", "add a private IPv6 pool, unless the network has IPv6")
     .option("--docker", dockerHelp)
     .option("--no-docker", "remove those Docker networks, each when it has no container left")
     .option("--swarm", swarmHelp)

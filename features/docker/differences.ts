@@ -68,7 +68,7 @@ const handledOptions =
 
 const acceptLabel = "heddle.accept";
 const addIpv6 =
-  "add an IPv6 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv6 and that subnet";
+  "run `heddle network update NAME --ipv6`, remove the network's containers and create them again; recreate a network that you made by hand with that subnet";
 
 /** In the order of the status. */
 const rules: readonly ((containers: Containers, surroundings: Surroundings) => Difference)[] = [
@@ -324,7 +324,7 @@ function outgoingAddress(containers: Containers, surroundings: Surroundings): Di
     ...withOptions(containers, surroundings, (key) => sourceOptions.test(key)),
     id: "outgoing-address",
     what: "containers connect to the outside from another address than their network's option names",
-    cure: "remove the option if the host's own address will do, or move these containers to one of Docker's bridges",
+    cure: "remove the option if the host's own address will do, give these containers a fixed address with `heddle route add`, or move them to one of Docker's bridges",
     isProblem: true,
   };
 }

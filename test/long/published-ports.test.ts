@@ -225,10 +225,12 @@ test("with a public IPv6 address on the host, that note is a problem, and both o
   };
   host.run(["ip", "address", "add", "2001:db8::10/128", "dev", "eth0"]);
   await differences().toMatchObject({
-    problems: [{ fix: expect.stringContaining("`heddle network update NAME --pool CIDR`") }],
+    problems: [{ fix: expect.stringContaining("`heddle network update NAME --ipv6`") }],
   });
-  host.run(host.heddle("network", "update", "net60", "--pool", "fd60::/64"));
-  const subnets = ["--subnet", "10.60.0.0/16", "--ipv6", "--subnet", "fd60::/64"];
+  const addIpv6 = () => host.run(host.heddle("network", "update", "net60", "--ipv6"));
+  const added = addIpv6();
+  expect(addIpv6()).toBe(added);
+  const subnets = ["--subnet", "10.60.0.0/16", "--ipv6", "--subnet", ...(added.match(/fd\S+\/64/g) ?? [])];
   await waitFor("the network with IPv6", () => engine.docker(...createNetwork, ...subnets, "grown"));
   recreate("grown", "8104");
   await serveIn("shop");

@@ -129,7 +129,6 @@ export {
   fabricView,
   type GroupProgressItem,
   groupProgressKey,
-  hostAddressesView,
   instanceItemKey,
   type KeyViewItem,
   type NodeListItem,

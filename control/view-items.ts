@@ -25,8 +25,8 @@ import {
   type CheckStatus,
   type Coordinate,
   containerNameKind,
-  hostAddresses,
   type NodeRecord,
+  nodeFactView,
   type PublicAt,
   primaryNameTag,
   type ServiceRecord,
@@ -163,9 +163,7 @@ export function isWireguardPeersView(view: string): boolean {
   return view.startsWith(wireguardPeersView(""));
 }
 
-export const hostAddressesView = `service/${hostAddresses.name}`;
-
 /** True for a view that an agent saves without delay, because it decides which packets pass after a loss of power. */
 export function isSavedAtOnce(view: string): boolean {
-  return view === fabricView || view === hostAddressesView || isWireguardPeersView(view);
+  return view === fabricView || view === nodeFactView("poolAddresses") || isWireguardPeersView(view);
 }

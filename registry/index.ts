@@ -84,6 +84,7 @@ export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
 export { checkSchema, nodeSchema, serviceSchema } from "./codec.ts";
 export { type Coordinate, coordinateDimensions, distanceSeconds } from "./coordinate/coordinate.ts";
 export { nearestFirst, type QueryOrigin, sourceNode } from "./coordinate/proximity.ts";
+export { evaluatedGroups } from "./evaluated-groups.ts";
 export { formatGoDuration, parseGoDuration } from "./go-duration.ts";
 export {
   type HistoryRule,
@@ -99,8 +100,7 @@ export {
   assertNotReserved,
   composeLabels,
   composeName,
-  evaluatedGroups,
-  hostAddresses,
+  internalRecord,
   isInternal,
   peerGroupOf,
   peerGroupService,
@@ -149,6 +149,7 @@ export {
   containerNameKind,
   containerServiceName,
   defaultZone,
+  dottedNamesList,
   type EventEntry,
   type ExternalProbe,
   type FabricIdentity,
@@ -177,6 +178,7 @@ export {
   unknownAddress,
   worstStatus,
 } from "./model.ts";
+export { defineNodeFact, isNodeFact, nodeFactView } from "./node-facts.ts";
 export { ClusterPolicyWriter } from "./policy/cluster-policy-writer.ts";
 export { assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
 export { type CommittedChange, committedChangeKey, finishPolicyChange } from "./policy/policy-change.ts";
@@ -243,6 +245,7 @@ export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export type { AdmittedSync } from "./tenancy/admit-sync.ts";
 export type { Growth } from "./tenancy/growth.ts";
+export { type Openings, tenantOpenings } from "./tenancy/openings.ts";
 export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
 export {
   assertCheckTarget,

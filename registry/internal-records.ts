@@ -1,6 +1,6 @@
 /**
  * Internal records are the service records that agents write for themselves: names of containers, members of the
- * selectors of network policies, and released addresses (docs/internals/decisions/trust.md#internal-records). Two rules protect them:
+ * selectors of network policies, and the facts of node-facts.ts (docs/internals/decisions/trust.md#internal-records). Two rules protect them:
  *
  * - Readers trust the kind, which no client of any release can set. So a record that a client wrote through an earlier
  *   release has no effect.
@@ -48,18 +48,28 @@ export function peerGroupOf(service: string): string | undefined {
   return peerGroupName.test(service) ? service.slice(0, service.indexOf(".")) : undefined;
 }
 
-/** The record by which a node reports the digest of the groups whose members it has registered. No group has this id. */
-export const evaluatedGroups = {
-  id: "policy-peers:0000000000000000:evaluated",
-  name: peerGroupService("0000000000000000"),
-  metaKey: "groups",
-} as const;
+export type InternalContent = Partial<Pick<ServiceRecord, "tags" | "address" | "port" | "meta">>;
 
-/** The records by which nodes tell the gateways of WireGuard peers their own addresses in the pools. No group has this id either. */
-export const hostAddresses = {
-  idPrefix: "policy-peers:0000000000000001:",
-  name: peerGroupService("0000000000000001"),
-} as const;
+export function internalRecord(
+  node: string,
+  id: string,
+  name: string,
+  { tags = [], address = "", port = 0, meta = {} }: InternalContent,
+): ServiceRecord {
+  return {
+    node,
+    id,
+    name,
+    kind: containerNameKind,
+    tags,
+    address,
+    port,
+    meta,
+    weights: { passing: 1, warning: 1 },
+    enableTagOverride: false,
+    taggedAddresses: {},
+  };
+}
 
 export function isInternal(service: Pick<ServiceRecord, "kind"> | undefined): boolean {
   return service?.kind === containerNameKind;

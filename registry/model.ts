@@ -275,6 +275,8 @@ export interface ServiceInstance {
  * answers it; lists of services omit it.
  */
 export const containerNameKind = "container";
+/** The container name under which the names with a dot are listed. No container can have it. */
+export const dottedNamesList = "*";
 /** Tag of the one container name that a reverse lookup of its address returns. */
 export const primaryNameTag = "primary";
 /** Tag of a container name that Heddle has added, and that the runtime does not know. */

@@ -8,7 +8,7 @@
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { detach } from "../../base/defects/index.ts";
-import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
+import type { ControlClient, ViewHandle } from "../../control/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -22,7 +22,7 @@ import { storeLeaseJournal } from "../../ipam/index.ts";
 import { FlowSweeper, purgeFlows, type RemoteRelease, readServiceRanges } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
-import { ReleaseLog, releasesService } from "./release-log.ts";
+import { ReleaseLog, releasedAddresses } from "./release-log.ts";
 import { RemoteReleases } from "./remote-releases.ts";
 
 export const flowsPart = agentPart({
@@ -111,9 +111,9 @@ function followOtherNodes(
   const readPlan = () => onEnded(remote.claimed(dataplane.view.prefixes));
   readPlan();
   fabric.onChange(readPlan);
-  const logs = client.subscribe(`service/${releasesService}`);
+  const logs = client.subscribe(releasedAddresses.view);
   const readLogs = (items: ReadonlyMap<string, unknown>) =>
-    onEnded(remote.logged(items.values() as Iterable<ServiceViewItem>, dataplane.view.prefixes));
+    onEnded(remote.logged(items.values(), dataplane.view.prefixes));
   logs.onChange(({ puts }) => readLogs(puts));
   // Empty content is no change, but it is a starting point.
   detach(

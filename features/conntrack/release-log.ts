@@ -1,16 +1,14 @@
 /**
- * Publishes the addresses whose containers have ended on this node, so that other nodes delete their flows with them. The
- * log is one service record beside the agent's own registrations, as the members of peer groups are. So it passes servers
- * of any release, and ends with the node.
+ * Publishes the addresses whose containers have ended on this node, so that other nodes delete their flows with them.
  *
  * The record has the last `releasesMax` addresses as tags, and the count of all so far. A reader that was away finds its
  * place by the count. The journal keeps the log over restarts.
  */
 import { randomUUID } from "node:crypto";
-import type { Ip } from "../../base/addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { readJson, writeJson } from "../../daemon/agent/index.ts";
-import { containerNameKind, type ServiceRecord } from "../../registry/index.ts";
+import { defineNodeFact, type ServiceRecord } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 
 export const releaseLimits = {
@@ -22,10 +20,32 @@ export const releaseLimits = {
   vacatedMax: 4096,
 } as const;
 
-/** Its dot keeps it apart from names that DNS can query. */
-export const releasesService = "addresses.released";
+export interface PublishedLog {
+  readonly id: string;
+  readonly count: number;
+  /** The oldest first. `ip` is undefined for a damaged entry, which keeps its place. */
+  readonly entries: readonly { readonly ip: Ip | undefined; readonly isReused: boolean }[];
+}
+
 /** Follows an address that a container has again. */
-export const reusedSuffix = " reused";
+const reusedSuffix = " reused";
+
+export const releasedAddresses = defineNodeFact<PublishedLog>("releasedAddresses", {
+  encode({ id, count, entries }) {
+    const tags = entries.map(({ ip, isReused }) => `${ip}${isReused ? reusedSuffix : ""}`);
+    return count > 0 ? [{ tags, meta: { log: id, count: `${count}` } }] : [];
+  },
+  decode([record]) {
+    const count = Number(record?.meta["count"]);
+    if (!record || !Number.isSafeInteger(count)) return undefined;
+    const entries = record.tags.map((tag) => {
+      const text = tag.replace(reusedSuffix, "");
+      return { ip: isIp(text) ? parseIp(text) : undefined, isReused: text !== tag };
+    });
+    return { id: record.meta["log"] ?? "", count, entries };
+  },
+});
+
 const journalKey = "released-addresses";
 
 interface Entries {
@@ -50,7 +70,7 @@ export class ReleaseLog {
   #entries: Entries;
   /** Addresses of the log that are known to have no container. */
   readonly #vacant = new Set<Ip>();
-  #record: ServiceRecord | undefined;
+  #records: readonly ServiceRecord[];
   #pause: Timer | undefined;
   #isDirty = false;
   #saved: Promise<void> = Promise.resolve();
@@ -65,11 +85,11 @@ export class ReleaseLog {
   ) {
     this.#options = options;
     this.#entries = entries;
-    this.#record = this.#currentRecord();
+    this.#records = this.#currentRecords();
   }
 
   records(): readonly ServiceRecord[] {
-    return this.#record ? [this.#record] : [];
+    return this.#records;
   }
 
   released(addresses: readonly Ip[]): void {
@@ -102,7 +122,7 @@ export class ReleaseLog {
       if (this.#isDirty) this.#publish();
     });
     this.#save();
-    this.#record = this.#currentRecord();
+    this.#records = this.#currentRecords();
     this.#options.onChange();
   }
 
@@ -111,21 +131,9 @@ export class ReleaseLog {
     this.#saved = writeJson(journal, journalKey, this.#entries).catch(onFailure);
   }
 
-  #currentRecord(): ServiceRecord | undefined {
+  #currentRecords(): readonly ServiceRecord[] {
     const { id, count, addresses } = this.#entries;
-    if (count === 0) return undefined;
-    return {
-      node: this.#options.node,
-      id: "heddle-released:addresses",
-      name: releasesService,
-      kind: containerNameKind,
-      tags: addresses.map((ip) => (this.#vacant.has(ip) ? ip : `${ip}${reusedSuffix}`)),
-      address: "",
-      port: 0,
-      meta: { log: id, count: `${count}` },
-      weights: { passing: 1, warning: 1 },
-      enableTagOverride: false,
-      taggedAddresses: {},
-    };
+    const entries = addresses.map((ip) => ({ ip, isReused: !this.#vacant.has(ip) }));
+    return releasedAddresses.records(this.#options.node, { id, count, entries });
   }
 }

@@ -8,12 +8,10 @@
  * The first content of each view is the starting point. After a restart that is the cache of the previous run, so the
  * changes in between are found, too.
  */
-import { type Cidr, cidrContains, hostCidr, isIp, parseIp } from "../../base/addr/index.ts";
-import type { ServiceViewItem } from "../../control/index.ts";
+import { type Cidr, cidrContains, hostCidr } from "../../base/addr/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { RemoteRelease } from "../../overlay/index.ts";
-import { isInternal } from "../../registry/index.ts";
-import { releaseLimits, reusedSuffix } from "./release-log.ts";
+import { type PublishedLog, releasedAddresses, releaseLimits } from "./release-log.ts";
 
 type Prefixes = FabricView["prefixes"];
 
@@ -30,21 +28,19 @@ export class RemoteReleases {
   }
 
   /** Reads the logs that have changed. */
-  logged(items: Iterable<ServiceViewItem>, prefixes: Prefixes): readonly RemoteRelease[] {
+  logged(items: Iterable<unknown>, prefixes: Prefixes): readonly RemoteRelease[] {
     const isFirst = this.#positions === undefined;
     this.#positions ??= new Map();
     const releases: RemoteRelease[] = [];
-    for (const { node, service } of items) {
-      const { log = "" } = service.meta;
-      const count = Number(service.meta["count"]);
-      if (node.name === this.#self || !isInternal(service) || !Number.isSafeInteger(count)) continue;
-      const read = this.#positions.get(node.name) ?? { log, count: 0 };
+    for (const [node, { id: log, count, entries }] of releasedAddresses.read(items)) {
+      if (node === this.#self) continue;
+      const read = this.#positions.get(node) ?? { log, count: 0 };
       const unread = read.log === log ? count - read.count : Number.POSITIVE_INFINITY;
       // A store that was restored from a backup has an older record for a moment.
       if (unread <= 0) continue;
-      this.#positions.set(node.name, { log, count });
-      const blocks = (prefixes.get(node.name) ?? []).map(({ cidr }) => cidr);
-      if (!isFirst) releases.push(...readLog(service.tags, unread, blocks));
+      this.#positions.set(node, { log, count });
+      const blocks = (prefixes.get(node) ?? []).map(({ cidr }) => cidr);
+      if (!isFirst) releases.push(...readLog(entries, unread, blocks));
     }
     return releases;
   }
@@ -69,14 +65,15 @@ export class RemoteReleases {
   }
 }
 
-function readLog(tags: readonly string[], unread: number, blocks: readonly Cidr[]): readonly RemoteRelease[] {
-  if (unread > tags.length) return blocks.map((cidr) => ({ cidr, isReused: true }));
-  return tags.slice(-unread).flatMap((tag) => {
-    const text = tag.replace(reusedSuffix, "");
-    if (!isIp(text)) return [];
-    const ip = parseIp(text);
-    return blocks.some((cidr) => cidrContains(cidr, ip))
-      ? [{ cidr: hostCidr(ip), isReused: text !== tag }]
-      : [];
-  });
+function readLog(
+  entries: PublishedLog["entries"],
+  unread: number,
+  blocks: readonly Cidr[],
+): readonly RemoteRelease[] {
+  if (unread > entries.length) return blocks.map((cidr) => ({ cidr, isReused: true }));
+  return entries
+    .slice(-unread)
+    .flatMap(({ ip, isReused }) =>
+      ip && blocks.some((cidr) => cidrContains(cidr, ip)) ? [{ cidr: hostCidr(ip), isReused }] : [],
+    );
 }

@@ -2,25 +2,20 @@
  * The further addresses of the nodes' hosts, such as those of a second link. The node's record has only its underlay, and a
  * name must not admit any other way to the same host.
  *
- * A node publishes them as the tags of one internal record, so they pass servers of any release and end with the node. It
- * does so from the fabric's first policy or tenant on: before that, every container could reach them anyway. A node reads the
- * records from its containers' first lookup on. A record can only close addresses, so it needs no proof.
+ * A node publishes them from the fabric's first policy or tenant on: before that, every container could reach them anyway. It
+ * reads those of the others from its containers' first lookup on.
  *
  * Cost: one dump of addresses per burst of changes. A host without a further address publishes nothing.
  */
-import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, pause, waitAtMost } from "../../base/clock/index.ts";
 import { forEachEvent } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
+import type { ControlClient, ViewHandle } from "../../control/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { containerNameKind, isInternal, type ServiceRecord } from "../../registry/index.ts";
+import type { ServiceRecord } from "../../registry/index.ts";
+import { furtherAddresses } from "./further-addresses.ts";
 import { egressNameLimits } from "./limits.ts";
-
-/** Its dot keeps it apart from names that DNS can query. */
-export const hostsService = "addresses.hosts";
-/** Earlier releases, too, refuse this prefix to their clients. */
-const recordId = "heddle-released:host-addresses";
 
 export interface OwnAddressesOptions {
   readonly node: string;
@@ -37,6 +32,7 @@ export class OwnAddresses {
   readonly #options: OwnAddressesOptions;
   readonly #ending = new AbortController();
   #records: readonly ServiceRecord[] = [];
+  #ips: readonly Ip[] = [];
 
   constructor(options: OwnAddressesOptions) {
     this.#options = options;
@@ -58,6 +54,10 @@ export class OwnAddresses {
     return this.#records;
   }
 
+  get ips(): readonly Ip[] {
+    return this.#ips;
+  }
+
   close(): void {
     this.#ending.abort();
   }
@@ -68,34 +68,21 @@ export class OwnAddresses {
     if (!addresses || this.#ending.signal.aborted) return;
     // Physical links come first, before a link such as kube-ipvs0 with thousands of addresses.
     const ips = addresses.toSorted((a, b) => a.linkIndex - b.linkIndex).map(({ ip }) => ip);
-    const tags = [...new Set(ips)].filter((ip) => !isKnown(ip)).slice(0, egressNameLimits.hostAddressesMax);
-    if (tags.join() === (this.#records[0]?.tags.join() ?? "")) return;
-    this.#records = tags.length > 0 ? [recordOf(node, tags)] : [];
+    const further = [...new Set(ips)]
+      .filter((ip) => !isKnown(ip))
+      .slice(0, egressNameLimits.hostAddressesMax);
+    if (further.join() === this.#ips.join()) return;
+    this.#ips = further;
+    this.#records = furtherAddresses.records(node, further);
     onChange();
   }
-}
-
-function recordOf(node: string, tags: readonly Ip[]): ServiceRecord {
-  return {
-    node,
-    id: recordId,
-    name: hostsService,
-    kind: containerNameKind,
-    tags,
-    address: "",
-    port: 0,
-    meta: {},
-    weights: { passing: 1, warning: 1 },
-    enableTagOverride: false,
-    taggedAddresses: {},
-  };
 }
 
 export interface HostAddressesOptions {
   readonly client: Pick<ControlClient, "subscribe">;
   readonly clock: Clock;
-  /** This node's records, which count also without a server. */
-  readonly own: () => readonly ServiceRecord[];
+  /** This node's addresses, which count also without a server. */
+  readonly own: () => readonly Ip[];
   /** Called when the records of the nodes have changed. */
   readonly onChange: () => void;
 }
@@ -115,7 +102,7 @@ export class HostAddresses {
     const { client, clock, onChange } = this.#options;
     if (this.#ready) return this.#ready;
     try {
-      this.#view = client.subscribe(`service/${hostsService}`);
+      this.#view = client.subscribe(furtherAddresses.view);
     } catch (error) {
       // At the limit of views, lookups must go on. The next one tries again.
       if (isFabricError(error)) return Promise.resolve();
@@ -132,11 +119,7 @@ export class HostAddresses {
   }
 
   has(ip: Ip): boolean {
-    this.#ips ??= new Set(
-      ([...(this.#view?.items.values() ?? [])] as ServiceViewItem[])
-        .flatMap(({ service }) => (isInternal(service) ? service.tags : []))
-        .flatMap((tag) => (isIp(tag) ? parseIp(tag) : [])),
-    );
-    return this.#ips.has(ip) || this.#options.own().some(({ tags }) => tags.includes(ip));
+    this.#ips ??= new Set([...furtherAddresses.read(this.#view?.items.values() ?? []).values()].flat());
+    return this.#ips.has(ip) || this.#options.own().includes(ip);
   }
 }

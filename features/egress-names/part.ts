@@ -85,7 +85,7 @@ export const egressNamesPart = agentPart({
         hosts: new HostAddresses({
           client: connection.client,
           clock,
-          own: () => own?.records() ?? [],
+          own: () => own?.ips ?? [],
           onChange: () => loaded?.sweep(true),
         }),
         aliasFile,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
 import { nodeRecord } from "../../test/fixtures/api.ts";
-import { HostAddresses, hostAddressRecords } from "./agent/host-addresses.ts";
+import { HostAddresses, poolAddresses } from "./agent/host-addresses.ts";
 import { peerLimits } from "./limits.ts";
 import { definePeerSpec, splitEndpoint } from "./peer.ts";
 import { currentRoute, defaultRoutes, type FabricRanges, printPeerFile, whyOutdated } from "./peer-file.ts";
@@ -125,16 +125,12 @@ test("by default a file has only keys that the apps accept, and leaves the resol
 test("a node's blocks are closed until it has published its addresses, and stay open while its records are missing", () => {
   const hosts = new HostAddresses();
   const prefixes = new Map([["h2", [{ network: "shop", cidr: parseCidr("10.1.0.64/26") }]]]);
-  const records = hostAddressRecords("h2", [parseIp("10.1.0.64")]);
-  expect(hosts.closed(records.slice(0, 1), prefixes, 5)).toEqual(["10.1.0.64/26"]);
-  expect(
-    hosts.closed(
-      records.map((each) => ({ ...each, kind: "" })),
-      prefixes,
-      6,
-    ),
-  ).toEqual(["10.1.0.64/26"]);
+  const records = poolAddresses.records("h2", [parseIp("10.1.0.64")]);
+  const read = (some: readonly unknown[]) => poolAddresses.read(some.map((service) => ({ service })));
+  expect(hosts.closed(read(records.slice(0, 1)), prefixes, 5)).toEqual(["10.1.0.64/26"]);
+  const planted = records.map((each) => ({ ...each, kind: "" }));
+  expect(hosts.closed(read(planted), prefixes, 6)).toEqual(["10.1.0.64/26"]);
   expect([hosts.silentSince(4), hosts.silentSince(5)]).toEqual([[], ["h2"]]);
-  expect(hosts.closed(records, prefixes, 7)).toEqual(["10.1.0.64/32"]);
-  expect(hosts.closed([], prefixes, 8)).toEqual(["10.1.0.64/32"]);
+  expect(hosts.closed(read(records), prefixes, 7)).toEqual(["10.1.0.64/32"]);
+  expect(hosts.closed(read([]), prefixes, 8)).toEqual(["10.1.0.64/32"]);
 });

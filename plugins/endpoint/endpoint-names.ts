@@ -4,8 +4,8 @@
  */
 import { hash } from "node:crypto";
 import {
-  containerNameKind,
   containerServiceName,
+  internalRecord,
   primaryNameTag,
   type ServiceRecord,
 } from "../../registry/index.ts";
@@ -25,19 +25,17 @@ export function nameRecords(node: string, endpoint: Endpoint): readonly ServiceR
   const records =
     known.get(endpoint) ??
     namesOf(request).flatMap((name) =>
-      addresses.map(({ ip }) => ({
-        node,
-        id: `container:${hexIdOf(request)}:${ip}:${name}`,
-        name: containerServiceName(name, request.network),
-        kind: containerNameKind,
-        tags: name === containerName(request).toLowerCase() ? [primaryNameTag] : [],
-        address: ip,
-        port: 0,
-        meta: {},
-        weights: { passing: 1, warning: 1 },
-        enableTagOverride: false,
-        taggedAddresses: {},
-      })),
+      addresses.map(({ ip }) =>
+        internalRecord(
+          node,
+          `container:${hexIdOf(request)}:${ip}:${name}`,
+          containerServiceName(name, request.network),
+          {
+            tags: name === containerName(request).toLowerCase() ? [primaryNameTag] : [],
+            address: ip,
+          },
+        ),
+      ),
     );
   known.set(endpoint, records);
   return records;

@@ -4,14 +4,11 @@
  */
 import { isIp, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { isInternal } from "../internal-records.ts";
 import type { ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import type { TxnOperation } from "../txn/txn-model.ts";
+import { tenantOpenings } from "./openings.ts";
 import { assertServiceOfTenant, tenantAt } from "./tenant-services.ts";
-
-/** Nodes list the published ports of tenants in the tags of these records (features/tenants/agent/openings.ts). */
-const openingsService = "openings.tenants";
 
 /** @throws TENANT_BOUNDARY */
 export function assertNotMisplaced(registry: RegistryReads, operations: readonly TxnOperation[]): void {
@@ -31,15 +28,14 @@ export function assertNotMisplaced(registry: RegistryReads, operations: readonly
 }
 
 function assertNoPublishedPort(registry: RegistryReads, service: ServiceRecord, host: string): void {
-  const ports = [service, ...(service.ports ?? [])].map(({ port }) => String(port));
-  for (const { node, service: openings } of registry.service(openingsService)) {
-    if (!isInternal(openings) || ![node.address, ...(node.fabric?.underlay ?? [])].some((ip) => ip === host))
-      continue;
-    for (const tag of openings.tags) {
-      const [protocol, hostPort = "", ip = "", port, hostIp = host] = tag.split(" ");
-      const tenant = registry.tenancy.ofAddress(ip);
+  const ports = [service, ...(service.ports ?? [])].map(({ port }) => port);
+  const atHost = [...registry.service(tenantOpenings.service)].filter(({ node }) =>
+    [node.address, ...(node.fabric?.underlay ?? [])].some((ip) => ip === host),
+  );
+  for (const openings of tenantOpenings.read(atHost).values()) {
+    for (const { protocol, hostPort, ip, hostIp = host } of openings.ports) {
       const isSameFamily = ip.includes(":") === host.includes(":");
-      if (tenant === undefined || port === undefined || hostIp !== host || !isSameFamily) continue;
+      if (registry.tenancy.ofAddress(ip) === undefined || hostIp !== host || !isSameFamily) continue;
       if (protocol !== "tcp" || !ports.includes(hostPort)) continue;
       throw new FabricError(
         "TENANT_BOUNDARY",

@@ -2,24 +2,15 @@
 
 import type { MachineView } from "../../../base/tenancy/index.ts";
 import {
-  evaluatedGroups,
-  hostAddresses,
+  dottedNamesList,
   isInternal,
+  isNodeFact,
   type NodeSync,
   parseContainerService,
   peerGroupOf,
   type ServiceRecord,
 } from "../../../registry/index.ts";
 import { hidesRecord } from "./visible-items.ts";
-
-/** The internal records without an address, by which each node reports on itself. */
-const nodeRecords = [
-  evaluatedGroups.name,
-  hostAddresses.name,
-  "addresses.released",
-  "addresses.hosts",
-  "openings.tenants",
-];
 
 export function ownRegistrations(scope: MachineView, sync: NodeSync): NodeSync {
   const refused = new Set(sync.services.flatMap((service) => (isOwn(scope, service) ? [] : service.id)));
@@ -40,7 +31,8 @@ function isOwn(scope: MachineView, service: ServiceRecord): boolean {
   const container = parseContainerService(name.toLowerCase());
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;
-  if (address === "") return nodeRecords.includes(name);
+  if (address === "")
+    return container?.name === dottedNamesList ? scope.ownsNetwork(container.network) : isNodeFact(name);
   const network = scope.ownNetworkAt(address)?.toLowerCase();
   return network !== undefined && (container?.network === network || peerGroupOf(name) !== undefined);
 }

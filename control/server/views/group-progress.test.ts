@@ -2,15 +2,8 @@ import { expect, test, vi } from "vitest";
 import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { instanceOf } from "../../../daemon/process/view-answers.ts";
 import { groupIdsOf, groupsDigest, policyOf, policyShape } from "../../../policy/index.ts";
-import {
-  containerNameKind,
-  evaluatedGroups,
-  NetworkPolicyWriter,
-  Registry,
-  RegistryWriter,
-} from "../../../registry/index.ts";
+import { evaluatedGroups, NetworkPolicyWriter, Registry, RegistryWriter } from "../../../registry/index.ts";
 import { MemoryStore, putRecord } from "../../../store/index.ts";
-import { service } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { capabilities } from "../../release/capabilities.ts";
@@ -66,9 +59,8 @@ async function open() {
     setLive: async (name: string) =>
       writer.setLive(name, (await store.grantLease(10 * stoppedNodeAwaitedMs)).id),
     report(node: string, ...apps: readonly string[]) {
-      const { id, name, metaKey } = evaluatedGroups;
-      const meta = { [metaKey]: groupsDigest(groupsOf(...apps)) };
-      return writer.registerService(service(node, id, { name, kind: containerNameKind, meta }));
+      const [record] = evaluatedGroups.records(node, groupsDigest(groupsOf(...apps)));
+      return writer.registerService(record as never);
     },
   };
 }

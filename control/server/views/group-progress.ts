@@ -12,7 +12,6 @@ import { tenantOfNetworkName } from "../../../base/tenancy/index.ts";
 import { groupIdsOf, groupsDigest, isOfCluster, type ListedPolicy, policyOf } from "../../../policy/index.ts";
 import {
   evaluatedGroups,
-  isInternal,
   livenessCheckId,
   type RegistryReads,
   type Topic,
@@ -34,7 +33,7 @@ const namedNodesMax = 3;
 const digestsMax = 64;
 
 const policiesTopic: Topic = { kind: "networkPolicies" };
-const reportsTopic: Topic = { kind: "service", name: evaluatedGroups.name };
+const reportsTopic: Topic = { kind: "service", name: evaluatedGroups.service };
 
 /**
  * Sent with each GroupProgressItem. Agents of earlier releases read every item of a service's view as an instance, for
@@ -199,8 +198,7 @@ function reportsGroups(registry: RegistryReads, node: string): boolean {
 }
 
 function reportOf(registry: RegistryReads, node: string): string {
-  const report = registry.serviceOfNode(node, evaluatedGroups.id);
-  return (isInternal(report) && report?.meta[evaluatedGroups.metaKey]) || "";
+  return evaluatedGroups.of(registry, node) ?? "";
 }
 
 /** Agents skip a policy of release 0.2.0 whose network has a colon. */

@@ -9,6 +9,7 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import type { ServiceViewItem, ViewHandle } from "../../../control/index.ts";
 import {
   containerServiceName,
+  dottedNamesList,
   isInternal,
   parseContainerService,
   type ServiceRecord,
@@ -17,8 +18,7 @@ import {
 /** Time after the first use of a network during which queries wait for its list. */
 const firstContentMs = 2000;
 
-/** No container can be called `*`. */
-const listService = (network: string) => containerServiceName("*", network);
+const listService = (network: string) => containerServiceName(dottedNamesList, network);
 
 interface List {
   readonly handle: ViewHandle;

@@ -9,8 +9,8 @@
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import {
-  containerNameKind,
   containerServiceName,
+  internalRecord,
   isInternal,
   primaryNameTag,
   type ServiceRecord,
@@ -72,19 +72,8 @@ export class StartingContainers {
   }
 
   #record(address: string, network: string): ServiceRecord {
-    return {
-      node: this.#options.node,
-      id: `container:000000000000:${address}:${startingName}`,
-      name: containerServiceName(startingName, network),
-      kind: containerNameKind,
-      tags: [],
-      address,
-      port: 0,
-      meta: {},
-      weights: { passing: 1, warning: 1 },
-      enableTagOverride: false,
-      taggedAddresses: {},
-    };
+    const id = `container:000000000000:${address}:${startingName}`;
+    return internalRecord(this.#options.node, id, containerServiceName(startingName, network), { address });
   }
 }
 

@@ -6,11 +6,11 @@ import { systemClock as clock } from "../../../base/clock/index.ts";
 import { RegistrationSync } from "../../../control/agent/registration-sync.ts";
 import { controlClientLimits } from "../../../control/index.ts";
 import { handleRegistrations } from "../../../control/server/session/registrations.ts";
-import { openingRecords } from "../../../features/tenants/agent/openings.ts";
 import { allowsTarget } from "../../../health/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { noRights, serviceRangesWrite } from "../../../registry/index.ts";
+import { tenantOpenings } from "../../../registry/tenancy/openings.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { agentSelf } from "../../../test/fixtures/api.ts";
 import { twoTenants } from "../../../test/fixtures/tenancy.ts";
@@ -452,7 +452,7 @@ test("an earlier service of the operator at a tenant's port is a problem until i
 
 test("the routes of the catalog give a tenant's container to no other owner", async () => {
   const { call, root, writer } = await open();
-  for (const record of openingRecords("n1", { api: undefined, ports: [published("10.60.0.5")] }))
+  for (const record of tenantOpenings.records("n1", { api: undefined, ports: [published("10.60.0.5")] }))
     await writer.registerService(record);
   const answers = async (Service: object, Node = "n1") => {
     const named = { Service: "cache", ID: "c1", Port: 24_229, ...Service };

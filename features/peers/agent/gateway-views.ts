@@ -1,15 +1,11 @@
 /** The views that only a gateway needs: its own peers, and the addresses that all hosts publish. */
 
+import type { Ip } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import {
-  type ControlClient,
-  hostAddressesView,
-  type ServiceViewItem,
-  type ViewHandle,
-  wireguardPeersView,
-} from "../../../control/index.ts";
-import { type ServiceRecord, wireguardPeerKeys } from "../../../registry/index.ts";
+import { type ControlClient, type ViewHandle, wireguardPeersView } from "../../../control/index.ts";
+import { wireguardPeerKeys } from "../../../registry/index.ts";
 import { readServed, type Served } from "./gateway.ts";
+import { poolAddresses } from "./host-addresses.ts";
 
 export interface FabricConnection {
   readonly client: ControlClient;
@@ -45,7 +41,7 @@ export class GatewayViews {
     if (items.has(wireguardPeerKeys.gateway(this.#node)))
       this.#views ??= {
         own: this.#subscribe(wireguardPeersView(this.#node)),
-        hosts: this.#subscribe(hostAddressesView),
+        hosts: this.#subscribe(poolAddresses.view),
       };
     else {
       for (const view of Object.values(this.#views ?? {})) view.forget();
@@ -60,13 +56,12 @@ export class GatewayViews {
     return this.#connection.fabric.ready && own?.ready !== false ? readServed(own?.items) : undefined;
   }
 
-  /** Returns the records in which the other nodes publish their own addresses. */
-  otherHosts(): readonly ServiceRecord[] {
-    const published = [...(this.#views?.hosts.items.values() ?? [])] as ServiceViewItem[];
-    return published.flatMap(({ service }) => (service && service.node !== this.#node ? service : []));
+  /** Returns the addresses that the nodes have published. */
+  hosts(): ReadonlyMap<string, readonly Ip[]> {
+    return poolAddresses.read(this.#views?.hosts.items.values() ?? []);
   }
 
-  /** Resolves when `otherHosts` is complete, or its view has ended. */
+  /** Resolves when `hosts` is complete, or its view has ended. */
   async whenHostsReady(): Promise<void> {
     await this.#views?.hosts.whenReady().catch(() => undefined);
   }

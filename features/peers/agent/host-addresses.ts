@@ -1,29 +1,21 @@
 /**
  * The addresses that hosts have in the pools, such as a node's source address for VXLAN. A peer must not reach them, and only
- * its own node knows each. So while the fabric has a gateway, every node publishes them as internal records.
+ * its own node knows each. So while the fabric has a gateway, every node publishes them.
  *
  * A gateway fails closed: until it has the records of a node, it closes all blocks of that node.
  */
 import { type Cidr, hostCidr, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { RemotePrefix } from "../../../overlay/index.ts";
-import { containerNameKind, hostAddresses, isInternal, type ServiceRecord } from "../../../registry/index.ts";
+import { defineNodeFact } from "../../../registry/index.ts";
 
 /** A record without an address says that the node has published the others, so it comes last. */
-export function hostAddressRecords(node: string, addresses: readonly Ip[]): readonly ServiceRecord[] {
-  return [...addresses, ""].map((address) => ({
-    node,
-    id: hostAddresses.idPrefix + (address || "published"),
-    name: hostAddresses.name,
-    kind: containerNameKind,
-    tags: [],
-    address,
-    port: 0,
-    meta: {},
-    weights: { passing: 1, warning: 1 },
-    enableTagOverride: false,
-    taggedAddresses: {},
-  }));
-}
+export const poolAddresses = defineNodeFact<readonly Ip[]>("poolAddresses", {
+  encode: (addresses) => [...addresses.map((address) => ({ key: address, address })), { key: "published" }],
+  decode(records) {
+    const texts = records.map(({ address }) => address);
+    return texts.includes("") ? texts.filter(isIp).map(parseIp) : undefined;
+  },
+});
 
 export class HostAddresses {
   /** The last addresses of each node. They stay while its records are missing, as they are after a restore of the store. */
@@ -33,14 +25,11 @@ export class HostAddresses {
 
   /** Returns the ranges to close. `prefixes` has the blocks of each node. */
   closed(
-    records: Iterable<ServiceRecord>,
+    published: ReadonlyMap<string, readonly Ip[]>,
     prefixes: ReadonlyMap<string, readonly RemotePrefix[]>,
     nowMs: number,
   ): readonly Cidr[] {
-    for (const [node, own] of Map.groupBy([...records].filter(isInternal), (record) => record.node)) {
-      const texts = own.map(({ address }) => address);
-      if (texts.includes("")) this.#known.set(node, texts.filter(isIp).map(parseIp));
-    }
+    for (const [node, addresses] of published) this.#known.set(node, addresses);
     for (const node of this.#known.keys()) if (!prefixes.has(node)) this.#known.delete(node);
     const silent = prefixes.keys().filter((node) => !this.#known.has(node));
     this.#silent = new Map(silent.map((node) => [node, this.#silent.get(node) ?? nowMs]));

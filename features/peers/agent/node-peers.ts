@@ -1,6 +1,6 @@
 /** Connects the gateway to the node's views, endpoints and hooks, and publishes the node's own addresses for all gateways. */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
-import type { Cidr } from "../../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
@@ -20,7 +20,7 @@ import { changeQuestion, reserveQuestion } from "../messages.ts";
 import { PeerGateway, type Served } from "./gateway.ts";
 import { type FabricConnection, GatewayViews } from "./gateway-views.ts";
 import { describeGateway, describePeer, failingPeers } from "./gateway-words.ts";
-import { HostAddresses, hostAddressRecords } from "./host-addresses.ts";
+import { HostAddresses, poolAddresses } from "./host-addresses.ts";
 import { peerEndpoints } from "./peer-endpoints.ts";
 import { PeerRouter } from "./router.ts";
 import type { Reach } from "./router-filter.ts";
@@ -48,11 +48,11 @@ export async function openNodePeers(sources: Sources) {
   const { gateway, router } = await openGateway(
     sources,
     () => (isStarted ? withoutLostTenants(views.served(), dataplane.view.tenancy) : undefined),
-    () => reachOf(sources, hosts, views.otherHosts()),
+    () => reachOf(sources, hosts, views.hosts()),
   );
   const isActive = () => views.isGateway || gateway.link !== undefined;
   const changed = (): void => {
-    const next = views.hasGateways ? hostAddressRecords(node.name, ownAddresses(dataplane)) : [];
+    const next = views.hasGateways ? poolAddresses.records(node.name, ownAddresses(dataplane)) : [];
     if (next.map(({ id }) => id).join() !== records.map(({ id }) => id).join()) {
       records = next;
       connection.recordsChanged();
@@ -141,10 +141,10 @@ async function openGateway(
 function reachOf(
   { clock, node, dataplane, ranges, serviceRanges }: Sources,
   hosts: HostAddresses,
-  others: readonly ServiceRecord[],
+  published: ReadonlyMap<string, readonly Ip[]>,
 ): Reach {
-  const own = hostAddressRecords(node.name, ownAddresses(dataplane));
-  const ofHosts = hosts.closed([...others, ...own], dataplane.view.prefixes, clock.monotonicMs());
+  const all = new Map(published).set(node.name, ownAddresses(dataplane));
+  const ofHosts = hosts.closed(all, dataplane.view.prefixes, clock.monotonicMs());
   const closed = [...ofHosts, ...ranges.kept.map(({ cidr }) => cidr)];
   return { pools: dataplane.view.pools, serviceRanges: serviceRanges(), closed };
 }

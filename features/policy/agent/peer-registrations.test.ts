@@ -36,7 +36,7 @@ function open() {
       peers.set({ policies, endpoints, view });
     },
     published: () =>
-      [...peers.records()].map(({ id, name }) => (id === evaluatedGroups.id ? "report" : names.get(name))),
+      [...peers.records()].map(({ name }) => (name === evaluatedGroups.service ? "report" : names.get(name))),
     async acknowledge() {
       const { resolve } = stored;
       stored = Promise.withResolvers();

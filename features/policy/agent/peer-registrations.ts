@@ -9,6 +9,7 @@
  * - A relabelled endpoint leaves its old groups only after a server has its new ones.
  * - Memberships do not depend on the labels of networks, which each receiver checks itself, unless a node is too old for that.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
@@ -17,8 +18,8 @@ import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { GroupIndex, groupIdsOf, groupsDigest, type NetworkPolicy, type Pod } from "../../../policy/index.ts";
 import {
-  containerNameKind,
   evaluatedGroups,
+  internalRecord,
   peerGroupService,
   type ServiceRecord,
 } from "../../../registry/index.ts";
@@ -125,11 +126,8 @@ export class PeerRegistrations {
         this.#policiesChanged([]);
         this.#evaluate(false);
       });
-    const { id, name, metaKey } = evaluatedGroups;
-    const digest = groupsDigest(ids);
-    if (ids.size === 0) this.#report = undefined;
-    else if (digest !== this.#report?.meta[metaKey])
-      this.#report = { ...this.#record(id, name, "", 0), meta: { [metaKey]: digest } };
+    const [report] = ids.size > 0 ? evaluatedGroups.records(this.#options.node, groupsDigest(ids)) : [];
+    if (!isDeepStrictEqual(report, this.#report)) this.#report = report;
   }
 
   /** Records that stay keep their identity, by which the control client knows them. */
@@ -195,6 +193,7 @@ export class PeerRegistrations {
 
   #recordsOf(endpoint: PolicyEndpoint): readonly ServiceRecord[] {
     const { pod, ips } = endpoint;
+    const { node } = this.#options;
     const groups = this.#index.groupsOf(endpoint, this.#ignoresNetworkLabels);
     const known = typeof pod === "object" ? this.#ofPods.get(pod) : undefined;
     if (known?.groups === groups && known.ips.join() === ips.join()) return known.records;
@@ -202,26 +201,12 @@ export class PeerRegistrations {
     const records = memberships.flatMap(({ group, port }) =>
       ips.map((ip) => {
         const id = `policy-peers:${group}:${ip}${port === 0 ? "" : `/${port}`}`;
-        return this.#records.get(id) ?? this.#record(id, peerGroupService(group), ip, port);
+        return (
+          this.#records.get(id) ?? internalRecord(node, id, peerGroupService(group), { address: ip, port })
+        );
       }),
     );
     if (typeof pod === "object") this.#ofPods.set(pod, { groups, ips, records });
     return records;
-  }
-
-  #record(id: string, name: string, address: string, port: number): ServiceRecord {
-    return {
-      node: this.#options.node,
-      id,
-      name,
-      kind: containerNameKind,
-      tags: [],
-      address,
-      port,
-      meta: {},
-      weights: { passing: 1, warning: 1 },
-      enableTagOverride: false,
-      taggedAddresses: {},
-    };
   }
 }

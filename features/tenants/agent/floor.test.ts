@@ -4,9 +4,8 @@ import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { desiredOf, readFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import { nodeTable } from "../../../overlay/nft/ruleset.ts";
-import { nodesPrefix } from "../../../registry/index.ts";
+import { nodesPrefix, tenantOpenings } from "../../../registry/index.ts";
 import { floorOf } from "./floor.ts";
-import { openingRecords, readOpenings } from "./openings.ts";
 
 function viewOf(networks: number, areTenants = true) {
   const records = Array.from({ length: networks }, (_, i) => {
@@ -39,11 +38,11 @@ test("floorOf() closes every address of every machine, and opens its API and the
     self: "h1",
     ownApi: undefined,
     view: viewOf(2),
-    hosts: [
-      { node: "h1", tags: ["172.17.0.1"] },
-      { node: "h2", tags: ["172.17.0.1", "fd99::2"] },
-    ],
-    openings: openingRecords("h2", { api: { port: 443 }, ports }),
+    hosts: new Map([
+      ["h1", [parseIp("172.17.0.1")]],
+      ["h2", ["172.17.0.1", "fd99::2"].map(parseIp)],
+    ]),
+    openings: new Map([["h2", { api: { port: 443 }, ports }]]),
     servers: [parseIp("192.0.2.2"), parseIp("192.0.2.9")],
   });
   expect(floor).toEqual({
@@ -59,9 +58,10 @@ test("floorOf() closes every address of every machine, and opens its API and the
 
 test("ports on loopback are not published, and invalid tags are skipped", () => {
   const local = { ...port("10.0.1.1", 80), hostIp: parseIp("127.0.0.1") };
-  expect(openingRecords("h1", { api: { ip: local.hostIp, port: 8501 }, ports: [local] })).toEqual([]);
+  expect(tenantOpenings.records("h1", { api: { ip: local.hostIp, port: 8501 }, ports: [local] })).toEqual([]);
   const tags = ["https 0", "tcp 70000 10.0.1.1 80", "gre 1 10.0.1.1 80", "tcp 1 10.0.1.1 80 fd99::2", ""];
-  expect(readOpenings([{ tags }])).toEqual({ api: undefined, ports: [] });
+  const service = { node: "h1", kind: "container", tags };
+  expect(tenantOpenings.read([{ service }]).get("h1")).toEqual({ api: undefined, ports: [] });
 });
 
 test("the ruleset of a tenant denies the metadata addresses of both families", () => {

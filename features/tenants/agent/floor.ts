@@ -3,8 +3,7 @@ import { cidrContains, type Ip, isIp, isLoopback, parseIp } from "../../../base/
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PublishedPort, TenantFloor } from "../../../overlay/index.ts";
-import type { ServiceRecord } from "../../../registry/index.ts";
-import { readOpenings } from "./openings.ts";
+import type { Openings } from "../../../registry/index.ts";
 
 export const floorLimits = {
   /** Time for which the first container of a tenant waits for the further addresses of the other nodes. */
@@ -13,15 +12,13 @@ export const floorLimits = {
   remotePortsMax: 4096,
 } as const;
 
-type Tagged = Pick<ServiceRecord, "node" | "tags">;
-
 export interface FloorSources {
   readonly self: string;
   readonly ownApi: TenantFloor["ownApi"];
   readonly view: Pick<FabricView, "nodes" | "networks" | "prefixes">;
-  /** The records with the further addresses of hosts. */
-  readonly hosts: readonly Tagged[];
-  readonly openings: readonly Tagged[];
+  /** The further addresses of each node's host. */
+  readonly hosts: ReadonlyMap<string, readonly Ip[]>;
+  readonly openings: ReadonlyMap<string, Openings>;
   readonly servers: readonly Ip[];
 }
 
@@ -29,16 +26,15 @@ export interface FloorSources {
 const defaultApiPort = 8501;
 
 export function floorOf({ self, ownApi, view, hosts, openings, servers }: FloorSources): TenantFloor {
-  const hostsOf = Map.groupBy(hosts, ({ node }) => node);
-  const openingsOf = Map.groupBy(openings, ({ node }) => node);
   const nodes = [...view.nodes.values()]
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(({ name, address, fabric }) => {
       if (!fabric) return [];
-      const further = (hostsOf.get(name) ?? []).flatMap(({ tags }) => tags);
+      const further = hosts.get(name) ?? [];
       const all = [address, ...fabric.underlay, fabric.wireguard?.publicAddress?.ip ?? "", ...further];
       const addresses = [...new Set(all.flatMap((text) => (isIp(text) ? parseIp(text) : [])))];
-      return { node: name, addresses, ...readOpenings(openingsOf.get(name) ?? []) };
+      const { api, ports = [] } = openings.get(name) ?? {};
+      return { node: name, addresses, api, ports };
     });
   const uses = Map.groupBy(
     nodes.flatMap(({ addresses }) => addresses),

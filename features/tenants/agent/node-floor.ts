@@ -1,5 +1,5 @@
 /**
- * Keeps the floor of this node current, and publishes the node's own openings for the others (openings.ts).
+ * Keeps the floor of this node current, and publishes the node's own openings for the others.
  *
  * Cost: the floor is computed again only after a change of the fabric or of another node's records. A container without
  * published ports causes no work.
@@ -7,20 +7,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { cidrContains, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import {
-  type ControlClient,
-  isSocket,
-  type ServiceViewItem,
-  splitHostPort,
-  type ViewHandle,
-} from "../../../control/index.ts";
+import { type ControlClient, isSocket, splitHostPort, type ViewHandle } from "../../../control/index.ts";
 import type { Dataplane, FabricView } from "../../../daemon/agent/index.ts";
 import type { NodeDesired, TenantFloor } from "../../../overlay/index.ts";
 import { countPorts } from "../../../plugins/index.ts";
-import { isInternal, type ServiceRecord } from "../../../registry/index.ts";
-import { hostsService } from "../../egress-names/host-addresses.ts";
+import { type Openings, type ServiceRecord, tenantOpenings } from "../../../registry/index.ts";
+import { furtherAddresses } from "../../egress-names/further-addresses.ts";
 import { floorLimits, floorOf } from "./floor.ts";
-import { type Openings, openingRecords, openingsService } from "./openings.ts";
 
 export interface NodeFloorOptions {
   readonly node: string;
@@ -50,10 +43,8 @@ export class NodeFloor {
     const { node, https, connection, dataplane } = options;
     this.#options = options;
     this.#api = https && (https.ip === "0.0.0.0" || https.ip === "::" ? { port: https.port } : https);
-    this.records = openingRecords(node, { api: this.#api, ports: [] });
-    this.#views = [hostsService, openingsService].map((name) =>
-      connection.client.subscribe(`service/${name}`),
-    );
+    this.records = tenantOpenings.records(node, { api: this.#api, ports: [] });
+    this.#views = [furtherAddresses, tenantOpenings].map(({ view }) => connection.client.subscribe(view));
     for (const view of this.#views)
       view.onChange(() => {
         const before = this.#known?.floor;
@@ -92,7 +83,7 @@ export class NodeFloor {
       ({ protocol, hostPort }) => protocol === "tcp" && hostPort === this.#api?.port,
     );
     const ports = [...byTenant.values()].flat();
-    const records = openingRecords(node, { api: isTaken ? undefined : this.#api, ports });
+    const records = tenantOpenings.records(node, { api: isTaken ? undefined : this.#api, ports });
     if (isDeepStrictEqual(records, this.records)) return;
     this.records = records;
     connection.recordsChanged();
@@ -103,15 +94,13 @@ export class NodeFloor {
     const { view } = dataplane;
     const servers = connection.fabricServers();
     if (this.#known?.view === view && this.#known.servers === servers.join()) return this.#known.floor;
-    const [hosts = [], openings = []] = this.#views.map(({ items }) =>
-      ([...items.values()] as ServiceViewItem[]).map(({ service }) => service).filter(isInternal),
-    );
+    const [hosts = [], openings = []] = this.#views.map(({ items }) => items.values());
     const facts = {
       self: node,
       ownApi: this.#api,
       view,
-      hosts,
-      openings,
+      hosts: furtherAddresses.read(hosts),
+      openings: tenantOpenings.read(openings),
       servers: servers.flatMap(ipOfServer),
     };
     this.#known = { view, servers: servers.join(), floor: floorOf(facts) };

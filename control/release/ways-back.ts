@@ -219,7 +219,10 @@ const ofMachines = {
   /** It changes Docker's configuration as `heddle docker install --dns` does. */
   "docker-dns": { since: "0.9.0", options: ["init --docker-dns", "join --docker-dns"] },
   /** The pools are stored as if they had been given. */
-  "drawn-families": { since: "0.10.0", options: ["network create --ipv6", "tenant add --ipv6"] },
+  "drawn-families": {
+    since: "0.10.0",
+    options: ["network create --ipv6", "network update --ipv6", "tenant add --ipv6"],
+  },
   "consul-namespace": { since: "0.9.0", keys: ["consul-namespace"] },
   "container-checks": { since: "0.9.0", keys: ["container-checks"] },
   "fast-path-harmless": { since: "0.10.0", keys: ["fast-path-harmless"] },

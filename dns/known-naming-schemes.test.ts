@@ -9,10 +9,12 @@ import { typeNumbers } from "./wire/numbers.ts";
 
 const known = Object.entries(knownNamingSchemes);
 
+const namingSchemes = await Promise.all(
+  known.map(([, { create, defaultDomain }]) => create(defaultDomain, () => [])),
+);
+
 function createResolver(): Resolver {
-  return testResolver(new MemoryCatalog(), {
-    namingSchemes: known.map(([, { create, defaultDomain }]) => create(defaultDomain, () => [])),
-  });
+  return testResolver(new MemoryCatalog(), { namingSchemes });
 }
 
 describe.each([["consul", "consul"], ...known.map(([name, { defaultDomain }]) => [name, defaultDomain])])(

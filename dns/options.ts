@@ -10,11 +10,10 @@ import type { ContainerDirectory } from "./catalog/container-directory.ts";
 import type { ClientLocation } from "./catalog/proximity.ts";
 import type { NameServer } from "./client/exchange.ts";
 import { LoopWatch } from "./forward/loop-check.ts";
-import { knownNamingSchemes, type NamingSchemeName } from "./known-naming-schemes.ts";
 import { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
 import type { CertificateFiles } from "./listen/certificate.ts";
 import type { Endpoint } from "./listen/endpoint.ts";
-import type { FabricServer, NamingScheme } from "./naming/naming-scheme.ts";
+import type { NamingScheme } from "./naming/naming-scheme.ts";
 import type { TtlPolicy } from "./naming/service-records.ts";
 import type { Neighbours } from "./resolver/neighbours.ts";
 import type { CookiePolicy } from "./serve/cookie.ts";
@@ -44,12 +43,6 @@ export interface ForwardOptions {
   readonly guard?: LookupGuard;
   /** Mixes upper and lower case in forwarded names (0x20). Some old servers do not repeat it. Default: false. */
   readonly mixCase?: boolean;
-}
-
-/** The domains of the enabled naming schemes, by the name of the scheme. */
-export interface NamingOptions extends Readonly<Partial<Record<NamingSchemeName, string>>> {
-  /** Lets records below `dns/stub` in SkyDNS's domain name the servers of other zones. Default: false. */
-  readonly skydnsStubs?: boolean;
 }
 
 /** DNS over TLS, on the addresses of `listen`. */
@@ -93,9 +86,9 @@ export interface DnsServerOptions {
   readonly ttl?: Partial<TtlPolicy>;
   readonly health?: Partial<HealthPolicy>;
   /** Naming schemes in addition to Consul's. Default: none. */
-  readonly namingSchemes?: NamingOptions;
-  /** The servers of the fabric, with the connected one first, as some naming schemes name them. Default: none. */
-  readonly servers?: () => readonly FabricServer[];
+  readonly namingSchemes?: readonly NamingScheme[];
+  /** Lets records below `dns/stub` in SkyDNS's domain name the servers of other zones. Default: false. */
+  readonly skydnsStubs?: boolean | undefined;
   /** Default: every answer names all instances. */
   readonly subset?: Partial<SubsetPolicy>;
   /**
@@ -165,11 +158,12 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
   const subset = { instancesMax: 0, node: "", ...options.subset };
   const ttl = { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0, ...options.ttl };
   if (!first) throw invalid("domains", "name at least one domain, and not the root");
-  const schemes = createNamingSchemes(options.namingSchemes ?? {}, options.servers ?? (() => []));
+  const schemes = options.namingSchemes ?? [];
   const allDomains = [first, ...others, ...schemes.map(({ domain }) => domain)];
   if (new Set(allDomains).size < allDomains.length || allDomains.includes(""))
     throw invalid("namingSchemes", "give each a domain of its own, and not the root");
-  const { skydns, skydnsStubs = false } = options.namingSchemes ?? {};
+  const { skydnsStubs = false } = options;
+  const skydns = schemes.find(({ name }) => name === "skydns")?.domain;
   if (skydnsStubs && (skydns === undefined || !options.forward))
     throw invalid(
       "namingSchemes.skydnsStubs",
@@ -210,7 +204,7 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
     ttl,
     health,
     namingSchemes: schemes,
-    stubDomain: skydnsStubs && skydns !== undefined ? parseFqdn(skydns) : undefined,
+    stubDomain: skydnsStubs ? skydns : undefined,
     subset,
     whereIs: options.whereIs ?? (() => undefined),
     limits,
@@ -222,17 +216,6 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
     random: options.random ?? Math.random,
     log: options.log ?? (() => {}),
   };
-}
-
-function createNamingSchemes(
-  domains: NamingOptions,
-  servers: () => readonly FabricServer[],
-): readonly NamingScheme[] {
-  const names = Object.keys(knownNamingSchemes) as NamingSchemeName[];
-  return names.flatMap((name) => {
-    const domain = domains[name];
-    return domain === undefined ? [] : [knownNamingSchemes[name].create(parseFqdn(domain), servers)];
-  });
 }
 
 function settleCookies({

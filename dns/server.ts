@@ -30,7 +30,7 @@ import { type ClientFacts, Exchange, staleNotice } from "./serve/exchange.ts";
 import { exemptRanges, RateAdmission } from "./serve/rate-admission.ts";
 import type { RateLimitOptions } from "./serve/rate-limit.ts";
 import { soleQuestion } from "./serve/reply.ts";
-import { StubZones } from "./skydns/index.ts";
+import { StubZones } from "./skydns/stub-zones.ts";
 import { decodeMessage } from "./wire/decode.ts";
 import { rcodes } from "./wire/numbers.ts";
 

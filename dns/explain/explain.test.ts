@@ -5,6 +5,7 @@ import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { upstream } from "../../test/fixtures/forwarder.ts";
 import { type DnsServerOptions, dnsServer, type ServiceInstance } from "../index.ts";
+import { loadNamingSchemes } from "../known-naming-schemes.ts";
 import { rcodes, typeNumber } from "../wire/numbers.ts";
 import type { ExplainQuestion } from "./explanation.ts";
 
@@ -20,12 +21,14 @@ const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   ...more,
 });
 
+const namingSchemes = await loadNamingSchemes({ skydns: "skydns.local", mesos: "mesos" }, () => []);
+
 function setUp(more: Partial<DnsServerOptions> = {}) {
   const catalog = new MemoryCatalog();
   const server = dnsServer({
     catalog,
     listen: [{ address: parseIp("127.0.0.1"), port: 0 }],
-    namingSchemes: { skydns: "skydns.local", mesos: "mesos" },
+    namingSchemes,
     ...more,
   });
   const explain = (name: string, type = "A", asked: Partial<ExplainQuestion> = {}) =>

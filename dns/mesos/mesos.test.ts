@@ -9,7 +9,7 @@ import type { Resolver } from "../resolver/resolver.ts";
 import { encodeMessage } from "../wire/encode.ts";
 import { emptyMessage } from "../wire/message.ts";
 import { rcodes } from "../wire/numbers.ts";
-import { MesosDirectory } from "./index.ts";
+import { MesosDirectory } from "./mesos-directory.ts";
 import { type MesosName, parseMesosName } from "./mesos-name.ts";
 import { MesosNaming } from "./mesos-naming.ts";
 

@@ -92,7 +92,7 @@ export interface FabricServer {
 export interface NamingSchemeFactory {
   readonly defaultDomain: string;
   /** @param servers the servers known to the node, with the connected one first */
-  create(domain: string, servers: () => readonly FabricServer[]): NamingScheme;
+  create(domain: string, servers: () => readonly FabricServer[]): Promise<NamingScheme>;
 }
 
 export function domainOf(labels: readonly string[], domains: readonly string[]): string | undefined {

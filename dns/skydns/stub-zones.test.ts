@@ -8,6 +8,7 @@ import { exchangeUdp } from "../client/exchange.ts";
 import { type DnsServerOptions, dnsServer } from "../index.ts";
 import { type EdnsOption, emptyMessage } from "../wire/message.ts";
 import { rcodes, typeNumbers } from "../wire/numbers.ts";
+import { SkyDnsNaming } from "./skydns-naming.ts";
 import { readStubZones } from "./stub-zones.ts";
 
 const rules = { domain: "skydns.local", domains: ["consul", "skydns.local"], zonesMax: 3, serversMax: 2 };
@@ -74,7 +75,8 @@ async function start(more: Partial<DnsServerOptions> = {}) {
   const server = dnsServer({
     listen: [{ address: parseIp("127.0.0.1"), port: 0 }],
     catalog,
-    namingSchemes: { skydns: "skydns.local", skydnsStubs: true },
+    namingSchemes: [new SkyDnsNaming("skydns.local")],
+    skydnsStubs: true,
     forward: { servers: [] },
     ...more,
   });
@@ -103,7 +105,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
 
 /** Another name server, with the name `web.service.<domain>`. */
 async function other(domain: string, ip: string) {
-  const made = await start({ domains: [domain], namingSchemes: {} });
+  const made = await start({ domains: [domain], namingSchemes: [], skydnsStubs: false });
   made.catalog.setService("web", [
     { node: "n1", nodeUp: true, nodeAddresses: [parseIp(ip)], port: 1, tags: [], status: "passing" },
   ]);
@@ -158,12 +160,12 @@ describe("a server with stub zones", () => {
     const elsewhere = await other("example.com", "10.0.0.1");
     const closed = await start({ forward: { servers: [], allowed: () => false } });
     stub(closed.catalog, "com/example/ns1", elsewhere.port);
-    const plain = await start({ namingSchemes: { skydns: "skydns.local" } });
+    const plain = await start({ skydnsStubs: false });
     stub(plain.catalog, "com/example/ns1", elsewhere.port);
     expect((await closed.ask("web.service.example.com")).rcode).toBe(rcodes.REFUSED);
     expect((await plain.ask("web.service.example.com")).rcode).toBe(rcodes.SERVFAIL);
-    expect(() =>
-      dnsServer({ listen: [], catalog: plain.catalog, namingSchemes: { skydnsStubs: true } }),
-    ).toThrow("needs the naming scheme of SkyDNS");
+    expect(() => dnsServer({ listen: [], catalog: plain.catalog, skydnsStubs: true })).toThrow(
+      "needs the naming scheme of SkyDNS",
+    );
   });
 });

@@ -25,6 +25,8 @@ const lazy = [
   "control/federation/importer/",
   "daemon/server/reports/member-watch.ts",
   "dns/explain/explain.ts",
+  "dns/mesos/mesos-naming.ts",
+  "dns/skydns/skydns-naming.ts",
   "features/bgp/server/routes.ts",
   "features/docker/managed-networks/managed-networks.ts",
   "features/docker/managed-networks/plan.ts",

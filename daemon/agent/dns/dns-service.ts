@@ -22,11 +22,11 @@ import {
   type ExplainQuestion,
   type Explanation,
   type FabricNetworks,
-  type FabricServer,
   type ForwardOptions,
   type LookupGuard,
   LoopWatch,
   type NameServer,
+  type NamingScheme,
   type Neighbours,
   type TlsOptions,
 } from "../../../dns/index.ts";
@@ -53,8 +53,7 @@ export interface DnsServiceOptions {
   readonly node: string;
   readonly zone: string;
   readonly answers: AnswerOptions;
-  /** Servers of the fabric, the connected one first. */
-  readonly servers: () => readonly FabricServer[];
+  readonly namingSchemes: readonly NamingScheme[];
   readonly clock: Clock;
   readonly kernel: Pick<Kernel, "addresses" | "events">;
   readonly datacenter: string;
@@ -186,7 +185,7 @@ export class DnsService {
       datacenter,
       node,
       answers,
-      servers,
+      namingSchemes,
       upstream,
       forwardZones,
       dnsTls,
@@ -209,8 +208,8 @@ export class DnsService {
       networks: this.#options.networks,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },
-      namingSchemes: answers.namingSchemes,
-      servers,
+      namingSchemes,
+      skydnsStubs: answers.namingSchemes.skydnsStubs,
       subset: { instancesMax: answers.subsetMax, node, zone: this.#options.zone },
       unlimited: () => [hostCidr(gateway4), ...pools(), ...(guests?.subnets() ?? [])],
       limits: {

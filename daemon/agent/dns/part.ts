@@ -2,7 +2,7 @@
 import { fabricDomains, type Ip } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
-import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
+import { DampedCatalog, dampingDefaults, dnsLimitDefaults, loadNamingSchemes } from "../../../dns/index.ts";
 import { containerNetworks, isDockerOwner } from "../../../plugins/index.ts";
 import { containerServiceName } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
@@ -127,8 +127,9 @@ export const dnsPart = agentPart({
         node: node.name,
         zone: options.zone,
         answers,
-        servers: () =>
+        namingSchemes: await loadNamingSchemes(answers.namingSchemes, () =>
           hostsOfServers(connection.client.state.address, connection.fabricServers(), underlay.addresses[0]),
+        ),
         listen,
         pools: () => dataplane.view.pools,
         guard,

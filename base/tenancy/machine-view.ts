@@ -3,7 +3,7 @@
  * tenant it is the operator's part, for a node whose release lacks tenants. Pure and immutable.
  */
 import { tenantOfNetworkName } from "./names.ts";
-import type { Tenancy } from "./tenancy.ts";
+import type { PooledNetwork, Tenancy } from "./tenancy.ts";
 
 export class MachineView {
   readonly tenant: string | undefined;
@@ -18,8 +18,11 @@ export class MachineView {
     return this.#tenancy.ofName(name) === this.tenant;
   }
 
-  ownsNetwork(name: string): boolean {
-    return this.#tenancy.ofNetwork(name) === this.tenant;
+  /** False for an earlier network of the same name, which may have had another owner. */
+  ownsNetwork({ name, createdAtMs }: Pick<PooledNetwork, "name" | "createdAtMs">): boolean {
+    return this.#tenancy
+      .networksOf(this.tenant ?? "")
+      .some((network) => network.name === name && network.createdAtMs === createdAtMs);
   }
 
   /** Returns the network of an address in the tenant's pools. */

@@ -12,6 +12,7 @@ export const tenantShare = 0.25;
 export interface PooledNetwork extends OwnedNetwork {
   readonly name: string;
   readonly policy?: string;
+  readonly createdAtMs?: number;
   readonly pools: readonly { readonly cidr: Cidr }[];
 }
 

@@ -23,8 +23,12 @@ export interface RouteSpec {
 export interface RouteRecord extends Omit<RouteSpec, "networks"> {
   /** A later network of the same name may have another owner, and is not admitted. */
   readonly networks: readonly Pick<NetworkRecord, "name" | "createdAtMs">[];
+  /** The IDs of the nodes in `via`. A later node of the same name may be at another site, and is no gateway. */
+  readonly viaIds: readonly string[];
   /** Increases with each change of this route. */
   readonly changedAtMs: number;
+  /** Changes only when the operator accepts the ways that the gateways now have to the range. */
+  readonly waysAcceptedAtMs: number;
 }
 
 const recordShape = z.object({
@@ -32,7 +36,9 @@ const recordShape = z.object({
   via: z.array(z.string()),
   networks: z.array(z.object({ name: z.string(), createdAtMs: z.number() })),
   nodes: z.boolean(),
+  viaIds: z.array(z.string()),
   changedAtMs: z.number(),
+  waysAcceptedAtMs: z.number(),
 });
 
 /** Skips a damaged route, so that it never stops the others. */
@@ -43,12 +49,20 @@ export function readRoutes(value: unknown): RouteRecord[] {
   });
 }
 
-export function admittedNetworks(route: RouteRecord, all: Iterable<NetworkRecord>): NetworkRecord[] {
-  const created = new Map(route.networks.map(({ name, createdAtMs }) => [name, createdAtMs]));
-  return [...all].filter(({ name, createdAtMs }) => created.get(name) === createdAtMs);
+export interface KnownNetwork {
+  readonly name: string;
+  readonly createdAtMs?: number;
 }
 
-export function specOf(route: RouteRecord, all: Iterable<NetworkRecord>): RouteSpec {
+export function admittedNetworks<Network extends KnownNetwork>(
+  route: RouteRecord,
+  all: Iterable<Network>,
+): Network[] {
+  const created = new Map(route.networks.map(({ name, createdAtMs }) => [name, createdAtMs]));
+  return [...all].filter(({ name, createdAtMs }) => created.has(name) && created.get(name) === createdAtMs);
+}
+
+export function specOf(route: RouteRecord, all: Iterable<KnownNetwork>): RouteSpec {
   const { range, via, nodes } = route;
   const networks = admittedNetworks(route, all).map(({ name }) => name);
   return { range, via, networks: networks.toSorted(), nodes };
@@ -69,6 +83,19 @@ export function whyNoGateway(node: NodeRecord | undefined): string | undefined {
   if (!fabric || fabric.isRevoked) return "is not in the fabric";
   if (fabric.tenant !== undefined) return "belongs to a tenant";
   return offers(releaseOfNode(fabric), "routes") ? undefined : "runs a release without routes";
+}
+
+/** The same for a node that a stored route names. */
+export function whyLostGateway(
+  { via, viaIds }: RouteRecord,
+  name: string,
+  node: NodeRecord | undefined,
+): string | undefined {
+  const isReplaced = node?.id !== viaIds[via.indexOf(name)];
+  return (
+    whyNoGateway(node) ??
+    (isReplaced ? "is another machine than the one that was named; name it again with --via" : undefined)
+  );
 }
 
 function isCidr(text: string): boolean {

@@ -132,6 +132,10 @@ export const serverProblems = {
   "gateway-down": { isForDoctor: true },
   /** A service is registered in the range of a route that lacks a working gateway. */
   "routed-service-unreachable": {},
+  /** No gateway of a route is in the fabric and has a running agent. */
+  "route-gateways-down": {},
+  /** A network of a route was removed and created again, so its containers take the routes of their own nodes. */
+  "route-network-replaced": {},
   /** A health check is critical, or has a warning. */
   "check-failing": {},
   /** Clients ask for a service or a container that is gone. */

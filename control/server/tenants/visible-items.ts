@@ -93,7 +93,7 @@ function routesOfTenant(scope: MachineView, json: string): string | undefined {
     .map((route) => ({
       ...route,
       nodes: false,
-      networks: route.networks.filter(({ name }) => scope.ownsNetwork(name)),
+      networks: route.networks.filter((network) => scope.ownsNetwork(network)),
     }))
     .filter(({ networks }) => networks.length > 0);
   return routes.length > 0 ? JSON.stringify(routes) : undefined;

@@ -3,7 +3,15 @@ import { parseCidr } from "../../../base/addr/index.ts";
 import { Exits, lostRoute } from "./exits.ts";
 
 const range = parseCidr("10.0.5.0/24");
-const route = { range, via: ["s1"], networks: [], nodes: true, changedAtMs: 1 };
+const route = {
+  range,
+  via: ["s1"],
+  networks: [],
+  nodes: true,
+  viaIds: ["1"],
+  changedAtMs: 1,
+  waysAcceptedAtMs: 1,
+};
 const found = (isDefaultRoute: boolean) => new Map([[range, { link: "eth0", isDefaultRoute }]]);
 
 test("the default route serves a range until the host has had a better one, also across a restart", () => {
@@ -16,8 +24,11 @@ test("the default route serves a range until the host has had a better one, also
   expect(restarted.wayTo(range)).toBe(lostRoute);
 });
 
-test("a change of the route accepts the default route", () => {
-  const exits = new Exits([[range, route.changedAtMs]]);
+test("only the operator's word accepts the default route, and no other change of the route", () => {
+  const exits = new Exits([]);
+  exits.follow([route], found(false));
   exits.follow([{ ...route, changedAtMs: 2 }], found(true));
+  expect(exits.wayTo(range)).toBe(lostRoute);
+  exits.follow([{ ...route, changedAtMs: 3, waysAcceptedAtMs: 3 }], found(true));
   expect(exits.wayTo(range)?.problem).toBeUndefined();
 });

@@ -2,14 +2,14 @@
  * Decides for which ranges this gateway is an exit. Pure.
  *
  * When a LAN's link goes down, its route disappears and the default route takes over, which leads to strangers. So a gateway that
- * has had a route to a range never falls back to the default route, until the operator changes the route.
+ * has had a route to a range never falls back to the default route, until the operator accepts that.
  */
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { RouteRecord } from "../route.ts";
 import type { Way } from "./host-ways.ts";
 
 export class Exits {
-  /** `changedAtMs` by range, for the routes for which the host has had a route of its own. */
+  /** `waysAcceptedAtMs` by range, for the routes for which the host has had a route of its own. */
   #specific: ReadonlyMap<Cidr, number>;
   #ways: ReadonlyMap<Cidr, Way> = new Map();
 
@@ -30,11 +30,11 @@ export class Exits {
   follow(routes: readonly RouteRecord[], found: ReadonlyMap<Cidr, Way>): void {
     const specific = new Map<Cidr, number>();
     const ways = new Map<Cidr, Way>();
-    for (const { range, changedAtMs } of routes) {
+    for (const { range, waysAcceptedAtMs } of routes) {
       const way = found.get(range);
-      const hadRoute = this.#specific.get(range) === changedAtMs;
+      const hadRoute = this.#specific.get(range) === waysAcceptedAtMs;
       const works = way !== undefined && way.problem === undefined;
-      if (hadRoute || (works && !way.isDefaultRoute)) specific.set(range, changedAtMs);
+      if (hadRoute || (works && !way.isDefaultRoute)) specific.set(range, waysAcceptedAtMs);
       if (way) ways.set(range, hadRoute && works && way.isDefaultRoute ? lostRoute : way);
     }
     this.#specific = specific;

@@ -8,7 +8,7 @@ import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { backendOf } from "../../../overlay/index.ts";
 import type { FabricIdentity } from "../../../registry/index.ts";
-import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyNoGateway } from "../route.ts";
+import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyLostGateway } from "../route.ts";
 import type { TransitAddress } from "../transit-addresses.ts";
 import { rangeWithout } from "./range-without.ts";
 
@@ -92,7 +92,7 @@ export function involvementsOf(
   return routes.flatMap((route) => {
     if (overlappedPool(route, view)) return [];
     const networks = admittedNetworks(route, view.networks.values()).filter(hasTunnels);
-    const gateways = route.via.filter((name) => whyNoGateway(view.nodes.get(name)) === undefined);
+    const gateways = route.via.filter((name) => !whyLostGateway(route, name, view.nodes.get(name)));
     const isGateway = gateways.includes(self);
     const capturesHost = route.nodes && tenant === undefined && !isGateway;
     const takesPart = isGateway || isRelay || capturesHost || networks.some(({ name }) => used.has(name));

@@ -23,6 +23,8 @@ export interface RouteSurroundings {
   readonly networks: readonly RoutedNetwork[];
   /** The other routes. */
   readonly routes: readonly RouteSpec[];
+  /** The gateways that stay as they are. One that has left must not keep the operator from closing the route to a client. */
+  readonly keptGateways: readonly string[];
   readonly serviceRanges: readonly Cidr[];
   readonly publicRanges: readonly Cidr[];
   node(name: string): NodeRecord | undefined;
@@ -62,7 +64,7 @@ export function defineRoute(input: RouteInput, nodeName: (nameOrId: string) => s
 export function checkRoute(route: RouteSpec, fabric: RouteSurroundings): void {
   const { range } = route;
   assertFree(range, fabric);
-  for (const name of route.via) {
+  for (const name of route.via.filter((each) => !fabric.keptGateways.includes(each))) {
     const why = whyNoGateway(fabric.node(name));
     if (why)
       throw invalid(range, `node ${JSON.stringify(name)} ${why}`, "choose another of `heddle node ls`");

@@ -7,22 +7,30 @@ import { type FabricIdentity, routesKey } from "../../../registry/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { declaredFabric } from "../../../test/fixtures/declared-fabric.ts";
 import { routeLimits } from "../limits.ts";
+import { readRoutes } from "../route.ts";
 import { routesPart } from "./part.ts";
 
 const lan = { range: "10.0.5.0/24", via: ["s1"], networks: ["shop"] };
 const shop = { name: "shop", pools: [{ cidr: "10.40.0.0/16" }] };
+const earlier = { version: "0.9.0", capabilities: capabilities.filter((each) => each !== "routes") };
 
 async function open() {
   const server = await declaredFabric();
-  const join = async (name: string, more: Partial<FabricIdentity> = {}) => {
-    const { fabric, ...node } = nodeRecord(name);
+  const join = async (name: string, more: Partial<FabricIdentity> = {}, id?: string) => {
+    const { fabric, ...node } = { ...nodeRecord(name), ...(id && { id }) };
     const release = { version: "0.10.0", capabilities };
     await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, release, ...more } }) });
   };
   await join("s1");
   await join("s2");
   await server.fabric.createNetwork(shop);
-  return { ...server, join, routes: await server.parts.get(routesPart)() };
+  const routes = await server.parts.get(routesPart)();
+  const stored = async () =>
+    Buffer.from((await server.store.range(routesKey)).items[0]?.value ?? []).toString();
+  const record = async () => readRoutes(JSON.parse(await stored()))[0];
+  const problems = async (code: string) =>
+    routes.status(await stored()).flatMap((row) => row.problems?.filter((each) => each.code === code) ?? []);
+  return { ...server, join, routes, record, problems };
 }
 
 describe("add()", () => {
@@ -64,9 +72,7 @@ describe("add()", () => {
 
   test("refuses a route while a node runs an earlier release", async () => {
     const { routes, join } = await open();
-    await join("old", {
-      release: { version: "0.9.0", capabilities: capabilities.filter((each) => each !== "routes") },
-    });
+    await join("old", { release: earlier });
     await expect(routes.add({ ...lan, via: ["old"] })).rejects.toThrow("runs a release without routes");
     await expect(routes.add(lan)).rejects.toMatchObject({ code: "CONTROL_CAPABILITY_MISSING" });
   });
@@ -96,16 +102,66 @@ test("a later pool cannot overlap a route", async () => {
   await expect(fabric.createNetwork({ name: "late", pools })).rejects.toThrow("the range of a route");
 });
 
-test("a network that is created again under the same name is not admitted", async () => {
-  const { routes, fabric } = await open();
+describe("update()", () => {
+  test("accepts the gateways' ways only if it names the same gateways again", async () => {
+    const { routes, record } = await open();
+    await routes.add(lan);
+    const first = (await record())?.waysAcceptedAtMs;
+    await routes.update(lan.range, { nodes: true });
+    await routes.update(lan.range, { via: ["s1", "s2"] });
+    await routes.put(routes.define({ ...lan, via: ["s1", "s2"] }));
+    expect((await record())?.waysAcceptedAtMs).toBe(first);
+    await routes.update(lan.range, { via: ["s1", "s2"] });
+    expect((await record())?.waysAcceptedAtMs).not.toBe(first);
+  });
+
+  test("does not make another machine of a gateway's name the gateway, until it names it", async () => {
+    const { routes, join, writer } = await open();
+    await routes.add(lan);
+    await writer.removeNode("s1");
+    await join("s1", {}, "00000000-0000-4000-8000-000000000002");
+    const replaced = { gateways: [{ state: "failed", problem: expect.stringContaining("another machine") }] };
+    expect(await routes.update(lan.range, { nodes: true })).toMatchObject(replaced);
+    expect(await routes.put(routes.define(lan))).toMatchObject(replaced);
+    expect(await routes.update(lan.range, { via: ["s1"] })).not.toMatchObject(replaced);
+  });
+
+  test("restricts and repairs a route while its gateway is gone, and a node runs an earlier release", async () => {
+    const { routes, join, writer } = await open();
+    await routes.add({ ...lan, nodes: true });
+    await writer.removeNode("s1");
+    await join("old", { release: earlier });
+    expect(await routes.update(lan.range, { nodes: false })).toMatchObject({ nodes: false });
+    await expect(routes.update(lan.range, { via: ["s1"] })).rejects.toThrow("is not in the fabric");
+    expect(await routes.update(lan.range, { via: ["s2"] })).toMatchObject({ via: ["s2"] });
+    await expect(routes.update(lan.range, { nodes: true })).rejects.toMatchObject({
+      code: "CONTROL_CAPABILITY_MISSING",
+    });
+  });
+});
+
+test("the status names a route without clients whose only gateway is gone", async () => {
+  const { routes, writer, problems } = await open();
   await routes.add(lan);
+  await writer.removeNode("s1");
+  expect(await problems("route-gateways-down")).toMatchObject([{ subject: lan.range }]);
+});
+
+test("a network that is created again under the same name is not admitted, and the status says so", async () => {
+  const { routes, fabric, problems } = await open();
+  await routes.add(lan);
+  expect(await problems("route-network-replaced")).toEqual([]);
   await fabric.deleteNetwork("shop", { force: false });
   await fabric.createNetwork(shop);
+  await expect
+    .poll(() => problems("route-network-replaced"))
+    .toMatchObject([{ fix: expect.stringContaining(`route update ${lan.range} --network shop`) }]);
   expect(await routes.get(lan.range)).toMatchObject({ networks: [], removedNetworks: ["shop"] });
   expect(await routes.update(lan.range, { networks: ["shop"] })).toMatchObject({
     networks: ["shop"],
     removedNetworks: [],
   });
+  expect(await problems("route-network-replaced")).toEqual([]);
 });
 
 test("a declaration creates, restores, widens and removes a route", async () => {
@@ -144,4 +200,5 @@ test("a tenant's machine gets only the routes of its own networks, and never for
     { ...routeOf("physics"), nodes: false },
   ]);
   expect(seen(routeOf("genomics"))).toBeUndefined();
+  expect(seen({ networks: [{ name: "physics", createdAtMs: 1 }] }), "a predecessor's").toBeUndefined();
 });

@@ -1,17 +1,18 @@
 /** The routes in the store, and what the nodes report about them. Runs on servers. */
-import { type ComponentStatus, problemRows } from "../../../api/index.ts";
+import { isDeepStrictEqual } from "node:util";
+import type { ComponentStatus } from "../../../api/index.ts";
 import { type Cidr, cidrContains, isIp, parseIp, rangeCidrs } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { Problem } from "../../../base/problems/index.ts";
-import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
+import { parseJson, shellWord } from "../../../base/text/index.ts";
 import { assertFabricOffers, type NodeReports } from "../../../daemon/server/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { containerNameKind, fabricNodeName, type RegistryReads, routesKey } from "../../../registry/index.ts";
 import { putRecord, readKeys, type Store, type StoreItem, update } from "../../../store/index.ts";
-import { type RouteRecord, type RouteSpec, readRoutes, specOf } from "../route.ts";
+import { type KnownNetwork, type RouteRecord, type RouteSpec, readRoutes, specOf } from "../route.ts";
 import { shareShape } from "../share.ts";
 import { checkRoute, defineRoute, parseRange, type RoutedNetwork, type RouteInput } from "./check-route.ts";
+import { routeRows } from "./route-rows.ts";
 import { type ShownRoute, showRoute } from "./shown-route.ts";
 
 export interface DirectorySources {
@@ -55,16 +56,30 @@ export class RouteDirectory {
   }
 
   /** @throws ROUTE_INVALID, ROUTE_EXISTS, ROUTE_LIMIT, CONTROL_CAPABILITY_MISSING */
-  check(route: RouteSpec, networks: readonly RoutedNetwork[], routes: readonly RouteSpec[]): void {
+  check(
+    route: RouteSpec,
+    networks: readonly RoutedNetwork[],
+    routes: readonly RouteSpec[],
+    {
+      current,
+      keptGateways = [],
+    }: { current?: RouteSpec | undefined; keptGateways?: readonly string[] } = {},
+  ): void {
     const { registry } = this.#sources;
     checkRoute(route, {
       networks,
+      keptGateways,
       routes: routes.filter(({ range }) => range !== route.range),
       serviceRanges: registry.serviceRanges,
       publicRanges: registry.publicAddresses.ranges.flatMap(rangeCidrs),
       node: (name) => registry.node(name),
     });
-    assertFabricOffers(registry, `define route ${route.range}`, { routes: [route.range] });
+    // A node of an earlier release that has joined since prevents neither a repair nor a restriction.
+    const admitsMore =
+      !current ||
+      (route.nodes && !current.nodes) ||
+      route.networks.some((name) => !current.networks.includes(name));
+    if (admitsMore) assertFabricOffers(registry, `define route ${route.range}`, { routes: [route.range] });
   }
 
   /** @throws the errors of `check` */
@@ -78,13 +93,17 @@ export class RouteDirectory {
     });
   }
 
-  /** Replaces the given fields. @throws ROUTE_NOT_FOUND, and the errors of `check` */
+  /**
+   * Replaces the given fields. `via` names the nodes that have these names now, and an unchanged `via` accepts their ways.
+   * @throws ROUTE_NOT_FOUND, and the errors of `check`
+   */
   update(text: string, change: Partial<Omit<RouteInput, "range">>): Promise<ShownRoute> {
     const range = parseRange(text);
-    return this.#write(range, (current) => {
+    const decide = (current: RouteSpec | undefined) => {
       if (!current) throw notFound("update", range);
       return this.define({ ...current, ...change });
-    });
+    };
+    return this.#write(range, decide, change.via !== undefined);
   }
 
   /** Creates or changes a route of a declaration. @throws the errors of `check` */
@@ -106,25 +125,14 @@ export class RouteDirectory {
     });
   }
 
-  /** Names the services in the ranges for which a node has no gateway. The nodes report the routes themselves. */
-  status(ranges: readonly Cidr[]): ComponentStatus[] {
-    const { registry } = this.#sources;
-    const unserved = new Set(registry.nodes().flatMap(({ name }) => this.#shareOf(name)?.unserved ?? []));
-    const problems = ranges
-      .filter((range) => unserved.has(range))
-      .flatMap((range): Problem[] => {
-        const names = this.#servicesIn(range);
-        if (names.length === 0) return [];
-        const summary = `the route ${range} lacks a working gateway, so some clients do not reach service ${someOf(names)}`;
-        return [
-          {
-            code: "routed-service-unreachable",
-            summary,
-            fix: `see \`heddle route show ${shellWord(range)}\``,
-          },
-        ];
-      });
-    return problemRows("routed services", problems);
+  /** Takes the JSON of the record, because the status must not wait for the store. */
+  status(json: string | undefined): ComponentStatus[] {
+    const { networks } = this.#sources.registry.tenancy;
+    const routes = readRoutes(json && parseJson(json)).map((route) => this.#show(route, networks));
+    return routeRows(routes, {
+      networks: networks.map(({ name }) => name),
+      servicesIn: (range) => this.#servicesIn(parseRange(range)),
+    });
   }
 
   #servicesIn(range: Cidr): string[] {
@@ -140,21 +148,33 @@ export class RouteDirectory {
     );
   }
 
-  async #write(range: Cidr, decide: (current: RouteSpec | undefined) => RouteSpec): Promise<ShownRoute> {
-    const { store, clock } = this.#sources;
+  async #write(
+    range: Cidr,
+    decide: (current: RouteSpec | undefined) => RouteSpec,
+    namesGateways = false,
+  ): Promise<ShownRoute> {
+    const { store, clock, registry } = this.#sources;
     const { record, networks } = await update(store, routesKey, contention(range), async (item) => {
       const networks = await this.#sources.networks();
       const routes = decode(item);
       const current = routes.find((each) => each.range === range);
-      const route = decide(current && specOf(current, networks));
+      const before = current && specOf(current, networks);
+      const route = decide(before);
       const specs = routes.map((each) => specOf(each, networks));
-      this.check(route, networks, specs);
+      const keptGateways = namesGateways ? [] : (current?.via ?? []);
+      this.check(route, networks, specs, { current: before, keptGateways });
+      const changedAtMs = Math.max(clock.wallMs(), (current?.changedAtMs ?? 0) + 1);
+      const acceptsWays = !current || (namesGateways && isDeepStrictEqual(route.via, current.via));
       const record: RouteRecord = {
         ...route,
         networks: networks
           .filter(({ name }) => route.networks.includes(name))
           .map(({ name, createdAtMs }) => ({ name, createdAtMs })),
-        changedAtMs: Math.max(clock.wallMs(), (current?.changedAtMs ?? 0) + 1),
+        viaIds: route.via.map(
+          (name) => current?.viaIds[keptGateways.indexOf(name)] ?? registry.node(name)?.id ?? "",
+        ),
+        changedAtMs,
+        waysAcceptedAtMs: acceptsWays ? changedAtMs : current.waysAcceptedAtMs,
       };
       const all = [...routes.filter((each) => each !== current), record];
       const sorted = all.toSorted((a, b) => (a.range < b.range ? -1 : 1));
@@ -168,7 +188,7 @@ export class RouteDirectory {
     return decode(item);
   }
 
-  #show(route: RouteRecord, networks: readonly NetworkRecord[]): ShownRoute {
+  #show(route: RouteRecord, networks: readonly KnownNetwork[]): ShownRoute {
     const { registry } = this.#sources;
     return showRoute(route, networks, { registry, shareOf: (node) => this.#shareOf(node) });
   }

@@ -20,7 +20,7 @@ export const routesPart = serverPart({
       value: routes,
       routedRanges: ranges,
       operations: async () => (await import("./routes.ts")).routeOperations(await routes()),
-      status: async () => (mirror.records.size > 0 ? (await routes()).status(ranges()) : []),
+      status: async () => (mirror.records.size > 0 ? (await routes()).status(mirror.records.get("")) : []),
     };
   },
 });

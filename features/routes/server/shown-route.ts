@@ -2,9 +2,8 @@
 import * as z from "zod";
 import { models } from "../../../api/index.ts";
 import { cidrFirst, familyOf, isIp, isPublicIp, parseIp } from "../../../base/addr/index.ts";
-import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
-import { type RouteRecord, specOf, whyNoGateway } from "../route.ts";
+import { type KnownNetwork, type RouteRecord, specOf, whyLostGateway } from "../route.ts";
 import type { RoutesShare } from "../share.ts";
 
 const gatewayShape = z.strictObject({
@@ -41,7 +40,7 @@ interface Reports {
   shareOf(node: string): RoutesShare | undefined;
 }
 
-export function showRoute(route: RouteRecord, all: readonly NetworkRecord[], reports: Reports): ShownRoute {
+export function showRoute(route: RouteRecord, all: readonly KnownNetwork[], reports: Reports): ShownRoute {
   const { range, via, networks, nodes } = specOf(route, all);
   const names = reports.registry.nodes().map(({ name }) => name);
   return {
@@ -57,11 +56,12 @@ export function showRoute(route: RouteRecord, all: readonly NetworkRecord[], rep
 
 function showGateway(
   node: string,
-  { range, changedAtMs }: RouteRecord,
+  route: RouteRecord,
   { registry, shareOf }: Reports,
 ): ShownRoute["gateways"][number] {
+  const { range, changedAtMs } = route;
   const record = registry.node(node);
-  const why = whyNoGateway(record);
+  const why = whyLostGateway(route, node, record);
   if (why) return { node, state: "failed", problem: `it ${why}` };
   if (!registry.isLive(node)) return { node, state: "unobserved", problem: "its agent is down" };
   const exit = shareOf(node)?.exits.find((each) => each.range === range && each.changedAtMs === changedAtMs);

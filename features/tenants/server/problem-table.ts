@@ -110,6 +110,8 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "pod-network-refused": nothing,
   "public-address-failing": own,
   "routed-service-unreachable": nothing,
+  "route-gateways-down": nothing,
+  "route-network-replaced": nothing,
   "route-without-gateway": named(
     (names) => `no gateway to ${names} works, so containers do not reach that range`,
     askOperator,

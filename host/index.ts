@@ -29,7 +29,7 @@ export {
   yieldTo,
 } from "./ranges/shared-ranges.ts";
 export { uniqueLocalBlock } from "./ranges/unique-local.ts";
-export { addressesInUse, usedRanges } from "./ranges/used-ranges.ts";
+export { addressesInUse, hostNameServers, usedRanges } from "./ranges/used-ranges.ts";
 
 /** @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED with `fix` */
 export async function examineHost(options: ExamineOptions): Promise<Examination> {

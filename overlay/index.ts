@@ -100,6 +100,7 @@ export {
   type PathMonitor,
   type PathObservation,
 } from "./monitor/index.ts";
+export { isGuestPort } from "./nft/host-facts.ts";
 export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/refusals.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
 export type { NftObject } from "./nft/syntax.ts";

@@ -15,7 +15,7 @@ export { fencedStore } from "./fenced-store.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
 export { cannotMove, MovableStore, moveLimits } from "./movable-store.ts";
-export { isShared, movedTo, openStore } from "./open-store.ts";
+export { isShared, movedTo, openStore, storeAddresses } from "./open-store.ts";
 export { type PagedRead, pages, readAll } from "./pages.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";
 export { encodeRecord, parseRecord, putRecord } from "./record.ts";

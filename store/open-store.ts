@@ -31,6 +31,12 @@ export function movedTo(spec: string): StoreLocation | undefined {
   return marker && { spec: marker.spec, access: marker.access ?? {} };
 }
 
+/** Returns `HOST:PORT` of each machine of an external store. @throws STORE_UNKNOWN_ENGINE */
+export function storeAddresses(spec: string): readonly string[] {
+  const [, engine, urls = ""] = /^(etcd|consul):(.+)$/s.exec(movedTo(spec)?.spec ?? spec) ?? [];
+  return engine ? parseEndpoints(spec, urls, engine === "etcd" ? 2379 : 8500).addresses : [];
+}
+
 /**
  * `memory`, `sqlite:PATH`, `etcd:URL[,URL]` or `consul:URL[,URL]`. The path of a store that has moved opens its etcd.
  * @throws STORE_UNKNOWN_ENGINE, STORE_MOVED, and what opening throws

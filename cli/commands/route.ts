@@ -89,18 +89,23 @@ async function reported(stored: ShownRoute, options: RemoteOptions): Promise<Sho
 }
 
 function describe({ range, networks, nodes, removedNetworks, gateways, unserved }: ShownRoute): string {
-  const rows = gateways.map(({ node, state, source = "", link, isDefaultRoute, problem = "" }) => [
-    node,
-    state,
-    source,
-    link === undefined ? problem : `over ${link}${isDefaultRoute ? ", by its default route" : ""}`,
-  ]);
+  const rows = gateways.map(
+    ({ node, state, source = "", furtherSources = [], link, isDefaultRoute, problem }) => [
+      node,
+      state,
+      [source, ...furtherSources].join(" "),
+      problem ?? (link === undefined ? "" : `over ${link}${isDefaultRoute ? ", by its default route" : ""}`),
+    ],
+  );
   const clients = [...networks.map((name) => `network ${name}`), ...(nodes ? ["the operator's hosts"] : [])];
   const addresses = [
-    ...gateways.flatMap(({ seenAs }) => seenAs ?? []),
+    ...gateways.flatMap(({ seenAs, furtherSources = [] }) => [
+      ...(seenAs ? [seenAs] : []),
+      ...furtherSources,
+    ]),
     ...gateways
       .filter(({ seenAs }) => seenAs === undefined)
-      .map(({ node, state }) => `the ${state === "ready" ? "public " : ""}address of ${node}`),
+      .map(({ node, link }) => `the ${link === undefined ? "" : "public "}address of ${node}`),
   ];
   return [
     table(["GATEWAY", "STATE", "SOURCE", "WAY"], rows),

@@ -16,6 +16,10 @@ export const routeLimits = {
   gatewayMissesMax: 5,
   /** The same for a gateway that has never answered, before the status reports it. It may wait for a handshake. */
   newGatewayMissesMax: 40,
+  /** Consecutive answers of a gateway with a blocking firewall or a silent WireGuard path, beyond which a node prefers a spare. */
+  impairedAnswersMax: 1,
+  /** Time for the first answer through WireGuard, after which an encrypted network prefers a spare gateway. */
+  firstHandshakeMs: 10_000,
   /** Rounds for which a preferred gateway must answer before a node returns to it. */
   returnRounds: 120,
   /** Time for which a node still guards a removed route, until the gateways have ended its flows too. */

@@ -25,6 +25,8 @@ export interface RouteRecord extends Omit<RouteSpec, "networks"> {
   readonly networks: readonly Pick<NetworkRecord, "name" | "createdAtMs">[];
   /** The IDs of the nodes in `via`. A later node of the same name may be at another site, and is no gateway. */
   readonly viaIds: readonly string[];
+  /** `HOST:PORT` of the servers' external store at the last change, which `nodes` must not capture. Agents do not know it otherwise. */
+  readonly storeAddresses: readonly string[];
   /** Increases with each change of this route. */
   readonly changedAtMs: number;
   /** Changes only when the operator accepts the ways that the gateways now have to the range. */
@@ -37,6 +39,7 @@ const recordShape = z.object({
   networks: z.array(z.object({ name: z.string(), createdAtMs: z.number() })),
   nodes: z.boolean(),
   viaIds: z.array(z.string()),
+  storeAddresses: z.array(z.string()),
   changedAtMs: z.number(),
   waysAcceptedAtMs: z.number(),
 });

@@ -11,6 +11,10 @@ export const shareShape = z.object({
       link: z.string().optional(),
       source: z.string().optional(),
       isDefaultRoute: z.boolean().optional(),
+      /** The source addresses of its packets to parts of the range, if they differ from `source`. */
+      furtherSources: z.array(z.string()).optional(),
+      /** A firewall of the host seems to drop the packets. */
+      isBlocked: z.boolean().optional(),
       problem: z.string().optional(),
     }),
   ),

@@ -2,6 +2,7 @@
  * A check for one common problem: a host setting or program that prevents Heddle from working. `read` collects facts
  * and changes nothing; `judge` is pure. To add a check, create one file in `checks/` and add one line to its list.
  */
+import type { Cidr } from "../../base/addr/index.ts";
 import type { Advice, ProblemCode } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { HostView } from "./host-view.ts";
@@ -19,6 +20,8 @@ export interface Fix {
 export interface Finding extends Advice {
   /** Present if `heddle doctor --fix` may apply it: it can be undone and does not affect other programs. */
   readonly safeFix?: Fix;
+  /** The destinations of routes that this gateway cannot forward to. */
+  readonly blockedRanges?: readonly Cidr[];
 }
 
 export interface Check<Facts> {

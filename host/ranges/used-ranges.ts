@@ -78,9 +78,7 @@ export function addressesInUse({ read, env }: HostFiles = thisHost): readonly Us
     for (const ip of ips)
       if (!isLoopback(ip) && !uses.has(ip)) uses.set(ip, { cidr: hostCidr(ip), kind, use: `${use} ${ip}` });
   };
-  add("address", "name server", nameServers(read("/etc/resolv.conf")));
-  // The servers behind systemd-resolved's stub at 127.0.0.53.
-  add("address", "name server", nameServers(read("/run/systemd/resolve/resolv.conf")));
+  add("address", "name server", hostNameServers({ read }));
   add("address", "gateway", gatewaysOf(read("/proc/net/route")));
   const ipv6Routes = [...routesOfIpv6(read("/proc/net/ipv6_route"))];
   add(
@@ -102,7 +100,9 @@ export function addressesInUse({ read, env }: HostFiles = thisHost): readonly Us
 
 const sshPort = 22;
 
-function nameServers(text: string): readonly Ip[] {
+/** Includes the servers behind systemd-resolved's stub at 127.0.0.53. */
+export function hostNameServers({ read }: Pick<HostFiles, "read"> = thisHost): readonly Ip[] {
+  const text = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"].map((path) => read(path)).join("\n");
   return [...text.matchAll(/^\s*nameserver\s+([^\s%]+)/gm)].flatMap(([, ip = ""]) =>
     isIp(ip) ? [parseIp(ip)] : [],
   );

@@ -8,6 +8,7 @@ import {
   familyOf,
   hostCidr,
 } from "../../base/addr/index.ts";
+import type { Link } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostMetricMax, hostPrefix, isOurs } from "../entry/ownership.ts";
 import type { TablesObserved } from "../observed/observed.ts";
@@ -71,6 +72,11 @@ export function hostBridges(self: NodeDesired["self"], observed: Observed): Host
     );
 }
 
+/** True for a port of a bridge that leads to a container or a virtual machine, and not to a LAN. */
+export function isGuestPort({ detail }: Link): boolean {
+  return guestPorts.includes(detail.kind === "other" ? detail.type : detail.kind);
+}
+
 /** An uplink has the node's address, a default route or the path to another node, or is a bridge with a port to a LAN. */
 function uplinks({ underlay }: NodeDesired["self"], observed: Observed): string[] {
   const { links, addresses, paths, hostRouting } = observed;
@@ -78,9 +84,7 @@ function uplinks({ underlay }: NodeDesired["self"], observed: Observed): string[
     ...addresses.flatMap(({ ip, linkIndex }) => (underlay.includes(ip) ? [linkIndex] : [])),
     ...hostRouting.routes.flatMap(({ to, linkIndex }) => (cidrPrefix(to) === 0 ? [linkIndex] : [])),
     ...paths.values().map(({ linkIndex }) => linkIndex),
-    ...links.flatMap(({ masterIndex, detail }) =>
-      guestPorts.includes(detail.kind === "other" ? detail.type : detail.kind) ? [] : [masterIndex],
-    ),
+    ...links.flatMap((link) => (isGuestPort(link) ? [] : [link.masterIndex])),
   ]);
   return links.filter((link) => !isOurs(link) && indexes.has(link.index)).map(({ name }) => name);
 }

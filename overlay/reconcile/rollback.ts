@@ -9,7 +9,14 @@ import {
   type KernelOperation,
   mainTable,
 } from "../../kernel/index.ts";
-import { acceptChain, isDevice, nftFamily, nftTableName, vxlanDevice } from "../entry/ownership.ts";
+import {
+  acceptChain,
+  extensionTables,
+  isDevice,
+  nftFamily,
+  nftTableName,
+  vxlanDevice,
+} from "../entry/ownership.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
 import { planRemoval } from "../host/host-state.ts";
 import { deniedChain } from "../nft/denied.ts";
@@ -38,6 +45,7 @@ const tablesByFeature = [
 type KernelFeature =
   | (typeof tablesByFeature)[number][0]
   | "wireguard"
+  | "routes"
   | "public-addresses"
   | "forward-chain"
   | "denied-ranges"
@@ -55,7 +63,8 @@ export async function rollBackKernel(
   isDryRun: boolean,
 ): Promise<readonly string[]> {
   const observed = await observe(kernel, { remotes: [] }, new PathCache());
-  const operations = lacks("wireguard") ? removalsForFirstRelease(observed) : [];
+  const ofRoutes = lacks("routes") ? removalsOfRoutes(observed) : [];
+  const operations = lacks("wireguard") ? removalsForFirstRelease(observed) : ofRoutes;
   const unknownTables = tablesByFeature.filter(([feature]) => lacks(feature));
   const listed = await Promise.all(unknownTables.map(([, family, name]) => kernel.nftTable(family, name)));
   const tables = unknownTables.filter((_table, i) => listed[i] !== undefined);
@@ -92,6 +101,16 @@ export async function rollBackKernel(
 async function chainNames(kernel: Kernel): Promise<readonly string[]> {
   const objects = (await kernel.nftTable(nftFamily, nftTableName)) ?? [];
   return objects.flatMap((object) => (object as { chain?: { name?: string } }).chain?.name ?? []);
+}
+
+/** A node keeps these for some seconds after the removal of the last route. */
+function removalsOfRoutes(observed: TablesObserved): readonly KernelOperation[] {
+  const tables: readonly (number | undefined)[] = Object.values(extensionTables);
+  const isOfRoutes = (entry: TableEntry) =>
+    (entry.kind === "rule" && tables.includes(entry.rule.table)) ||
+    (entry.kind === "route" && tables.includes(entry.route.table));
+  const entries = new Map(observed.entries.entries().filter(([, entry]) => isOfRoutes(entry)));
+  return planRemoval({ entries, links: [] });
 }
 
 /** Release 0.1.0 knows only the main table and the VXLAN device. A purge has the safe order of rules, routes and links. */

@@ -7,8 +7,16 @@ import { Loaded } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
 import { Nothing, Tags } from "../widgets/text.tsx";
 
-const gatewayText = ({ node, state, seenAs, problem }: ShownRoute["gateways"][number]) =>
-  state === "ready" ? [node, seenAs].filter(Boolean).join(" as ") : `${node}: ${problem ?? state}`;
+const gatewayText = ({
+  node,
+  state,
+  seenAs,
+  furtherSources = [],
+  problem,
+}: ShownRoute["gateways"][number]) =>
+  state === "ready"
+    ? [node, [seenAs, ...furtherSources].filter(Boolean).join(", ")].filter(Boolean).join(" as ")
+    : `${node}: ${problem ?? state}`;
 
 const columns: readonly Column<ShownRoute>[] = [
   { title: "Range", cell: ({ range }) => <span class="address">{range}</span>, order: ({ range }) => range },

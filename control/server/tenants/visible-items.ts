@@ -93,6 +93,7 @@ function routesOfTenant(scope: MachineView, json: string): string | undefined {
     .map((route) => ({
       ...route,
       nodes: false,
+      storeAddresses: [],
       networks: route.networks.filter((network) => scope.ownsNetwork(network)),
     }))
     .filter(({ networks }) => networks.length > 0);

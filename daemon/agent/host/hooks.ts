@@ -1,4 +1,5 @@
 /** The hooks by which parts take part in the checks of the host. Parts that have one precede the part `host`. */
+import type { Cidr } from "../../../base/addr/index.ts";
 import type { HostUses } from "../../../host/index.ts";
 
 export interface HostHooks {
@@ -7,6 +8,8 @@ export interface HostHooks {
    * starts the checks again. The polling may outlast the part's cleanup, so it must not need what that closes.
    */
   hostUses?(): Partial<HostUses>;
+  /** Receives the ranges of `routeExits` that a firewall blocks, after each run of the checks. */
+  exitsBlocked?(ranges: readonly Cidr[]): void;
   /** The probes of the containers' way through this host. At most one part has this hook. */
   readonly hostProbes?: {
     readonly findings: NonNullable<HostUses["probes"]>;

@@ -3,7 +3,14 @@ import type { Cidr } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { serviceAddressesView, serviceRangesItem } from "../../../control/index.ts";
-import { type HostUses, serviceRangesName, systemHost, undoHostFixes, yieldTo } from "../../../host/index.ts";
+import {
+  type CheckReport,
+  type HostUses,
+  serviceRangesName,
+  systemHost,
+  undoHostFixes,
+  yieldTo,
+} from "../../../host/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { agentPart } from "../agent-part.ts";
@@ -87,7 +94,12 @@ export const hostWatchPart = agentPart({
         grpc: server?.grpc,
       }),
     });
-    const watch = new HostWatch({ host: systemHost(), uses, clock, log });
+    const gateways = parts.earlier("exitsBlocked");
+    const onChecked = (reports: readonly CheckReport[]) => {
+      const problems = reports.flatMap((report) => report.problems);
+      for (const notify of gateways) notify(problems.flatMap(({ blockedRanges = [] }) => blockedRanges));
+    };
+    const watch = new HostWatch({ host: systemHost(), uses, onChecked, clock, log });
     teardown.add("host watch", () => watch.stop());
     const marks = [
       () => `${countNftChanges(kernel)}`,

@@ -16,6 +16,7 @@ const lostProbes = "host-container-probes";
 export interface HostWatchOptions {
   readonly host: HostView;
   readonly uses: () => HostUses;
+  readonly onChecked?: (reports: readonly CheckReport[]) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -58,7 +59,7 @@ export class HostWatch {
     if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());
     const problems = this.#reports
       .flatMap((report) => report.problems)
-      .map(({ safeFix: _, ...problem }) => problem);
+      .map(({ safeFix: _, blockedRanges: __, ...problem }) => problem);
     const [first] = problems;
     const details = {
       // A released field.
@@ -110,6 +111,7 @@ export class HostWatch {
     for (const { key, problem } of problems)
       if (!this.#known.has(key)) log.warn({ cure: problem.fix }, `host: ${problem.summary}`);
     this.#known = new Set(problems.map(({ key }) => key));
+    if (!this.#isStopped) this.#options.onChecked?.(this.#reports);
   }
 
   /** The checks see a fix at once, and the probes only later. Until then, their loss is not one with an unknown cause. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
-import { Exits, lostRoute } from "./exits.ts";
+import { Exits } from "./exits.ts";
 
 const range = parseCidr("10.0.5.0/24");
 const route = {
@@ -9,10 +9,18 @@ const route = {
   networks: [],
   nodes: true,
   viaIds: ["1"],
+  storeAddresses: [],
   changedAtMs: 1,
   waysAcceptedAtMs: 1,
 };
-const found = (isDefaultRoute: boolean) => new Map([[range, { link: "eth0", isDefaultRoute }]]);
+const found = (isDefaultRoute: boolean, ...links: readonly string[]) =>
+  new Map([
+    [
+      range,
+      { link: "eth0", isDefaultRoute, parts: links.map((link) => ({ to: parseCidr("10.0.5.64/26"), link })) },
+    ],
+  ]);
+const lostRoute = { isLost: true };
 
 test("the default route serves a range until the host has had a better one, also across a restart", () => {
   const exits = new Exits([]);
@@ -21,14 +29,23 @@ test("the default route serves a range until the host has had a better one, also
   exits.follow([route], found(false));
   const restarted = new Exits(exits.specific);
   restarted.follow([route], found(true));
-  expect(restarted.wayTo(range)).toBe(lostRoute);
+  expect(restarted.wayTo(range)).toMatchObject(lostRoute);
 });
 
 test("only the operator's word accepts the default route, and no other change of the route", () => {
   const exits = new Exits([]);
   exits.follow([route], found(false));
   exits.follow([{ ...route, changedAtMs: 2 }], found(true));
-  expect(exits.wayTo(range)).toBe(lostRoute);
+  expect(exits.wayTo(range)).toMatchObject(lostRoute);
   exits.follow([{ ...route, changedAtMs: 3, waysAcceptedAtMs: 3 }], found(true));
+  expect(exits.wayTo(range)?.problem).toBeUndefined();
+});
+
+test("a gateway fails with the link to a part of its range, and returns with it", () => {
+  const exits = new Exits([]);
+  exits.follow([route], found(true, "eth1", "eth2"));
+  exits.follow([route], found(true, "eth2"));
+  expect(exits.wayTo(range)?.problem).toContain("a part of the range over eth1");
+  exits.follow([route], found(true, "eth1", "eth2"));
   expect(exits.wayTo(range)?.problem).toBeUndefined();
 });

@@ -2,24 +2,30 @@
  * Decides for which ranges this gateway is an exit. Pure.
  *
  * When a LAN's link goes down, its route disappears and the default route takes over, which leads to strangers. So a gateway that
- * has had a route to a range never falls back to the default route, until the operator accepts that.
+ * has had a route to a range, or to a part of it, never falls back to the default route, until the operator accepts that.
  */
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { RouteRecord } from "../route.ts";
 import type { Way } from "./host-ways.ts";
 
+/** The routes of its own that the host has had to a range, since the operator last accepted its ways. */
+interface KnownWays extends Pick<RouteRecord, "range" | "waysAcceptedAtMs"> {
+  readonly hadRoute: boolean;
+  /** The links that have led to parts of the range. */
+  readonly partLinks: readonly string[];
+}
+
 export class Exits {
-  /** `waysAcceptedAtMs` by range, for the routes for which the host has had a route of its own. */
-  #specific: ReadonlyMap<Cidr, number>;
+  #specific: readonly KnownWays[];
   #ways: ReadonlyMap<Cidr, Way> = new Map();
 
-  constructor(specific: Iterable<readonly [Cidr, number]>) {
-    this.#specific = new Map(specific);
+  constructor(specific: readonly KnownWays[]) {
+    this.#specific = specific;
   }
 
   /** The argument for the next process. */
-  get specific(): (readonly [Cidr, number])[] {
-    return [...this.#specific];
+  get specific(): readonly KnownWays[] {
+    return this.#specific;
   }
 
   /** Returns undefined until the host's routes to the range have been read. */
@@ -28,20 +34,28 @@ export class Exits {
   }
 
   follow(routes: readonly RouteRecord[], found: ReadonlyMap<Cidr, Way>): void {
-    const specific = new Map<Cidr, number>();
     const ways = new Map<Cidr, Way>();
-    for (const { range, waysAcceptedAtMs } of routes) {
+    this.#specific = routes.map(({ range, waysAcceptedAtMs }) => {
+      const known = this.#specific.find(
+        (each) => each.range === range && each.waysAcceptedAtMs === waysAcceptedAtMs,
+      ) ?? { range, waysAcceptedAtMs, hadRoute: false, partLinks: [] };
       const way = found.get(range);
-      const hadRoute = this.#specific.get(range) === waysAcceptedAtMs;
-      const works = way !== undefined && way.problem === undefined;
-      if (hadRoute || (works && !way.isDefaultRoute)) specific.set(range, waysAcceptedAtMs);
-      if (way) ways.set(range, hadRoute && works && way.isDefaultRoute ? lostRoute : way);
-    }
-    this.#specific = specific;
+      if (way) ways.set(range, judged(way, known));
+      if (!way || way.problem !== undefined) return known;
+      const partLinks = [...new Set([...known.partLinks, ...way.parts.map(({ link }) => link)])];
+      return { ...known, hadRoute: known.hadRoute || !way.isDefaultRoute, partLinks };
+    });
     this.#ways = ways;
   }
 }
 
-export const lostRoute = {
-  problem: "has lost its route to the range, and does not use the default route instead",
-};
+function judged(way: Way, { hadRoute, partLinks }: KnownWays): Way {
+  if (way.problem !== undefined) return way;
+  const lost = (what: string): Way => ({
+    problem: `has lost its route to ${what}, and does not use the default route instead`,
+    isLost: true,
+  });
+  if (hadRoute && way.isDefaultRoute) return lost("the range");
+  const link = partLinks.find((each) => each !== way.link && !way.parts.some((part) => part.link === each));
+  return link === undefined ? way : lost(`a part of the range over ${link}`);
+}

@@ -8,13 +8,17 @@ const { gatewayMissesMax, newGatewayMissesMax, returnRounds } = routeLimits;
 function choiceOf(gateways: readonly string[], chosen?: string) {
   const choice = new GatewayChoice(chosen);
   choice.follow(gateways);
+  const impaired = new Set<string>();
   let probed: readonly string[] = [];
   const run = (rounds: number, ...answering: readonly string[]) => {
     for (let round = 0; round < rounds; round++)
-      probed = choice.round((name) => probed.includes(name) && answering.includes(name));
+      probed = choice.round((name) => {
+        if (!probed.includes(name) || !answering.includes(name)) return "none";
+        return impaired.has(name) ? "impaired" : "sound";
+      });
     return choice.chosen;
   };
-  return { choice, run };
+  return { choice, run, impaired };
 }
 
 test("the first gateway is used at once, and the next one after its silence", () => {
@@ -60,4 +64,28 @@ test("another order and the removal of the chosen gateway take effect at once", 
   expect(choice.chosen).toBe("s3");
   choice.follow([]);
   expect(choice.chosen).toBeUndefined();
+});
+
+test("an impaired gateway is passed over, but only for a sound one", () => {
+  const { choice, run, impaired } = choiceOf(["s1", "s2"]);
+  run(10, "s1", "s2");
+  impaired.add("s1").add("s2");
+  expect(run(10, "s1", "s2")).toBe("s1");
+  expect(choice.failed).toEqual([]);
+  impaired.delete("s2");
+  expect(run(4, "s1", "s2")).toBe("s2");
+  expect(run(10, "s1")).toBe("s1");
+  expect(run(4, "s1", "s2")).toBe("s2");
+  impaired.clear();
+  expect(run(returnRounds - 5, "s1", "s2")).toBe("s2");
+  expect(run(10, "s1", "s2")).toBe("s1");
+});
+
+test("one impaired answer ends no connection", () => {
+  const { run, impaired } = choiceOf(["s1", "s2"]);
+  run(10, "s1", "s2");
+  impaired.add("s1");
+  expect(run(2, "s1", "s2")).toBe("s1");
+  impaired.clear();
+  expect(run(10, "s1", "s2")).toBe("s1");
 });

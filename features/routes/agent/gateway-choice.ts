@@ -3,16 +3,29 @@
  *
  * The first gateway that answers is used. One that has failed gets its place back only after `returnRounds` of answers, because
  * every change ends the open connections. Rounds are counted instead of time, so a stall of this node fails no gateway.
+ *
+ * An impaired gateway is used only while no other answers soundly, because the diagnosis may be wrong for the packets that matter.
  */
 import { routeLimits } from "../limits.ts";
 
-const { steadyRounds, gatewaySuspectProbes, gatewayMissesMax, newGatewayMissesMax, returnRounds } =
-  routeLimits;
+const {
+  steadyRounds,
+  gatewaySuspectProbes,
+  gatewayMissesMax,
+  newGatewayMissesMax,
+  returnRounds,
+  impairedAnswersMax,
+} = routeLimits;
+
+/** `impaired`: the gateway answers, but is known to lose some of the route's packets. */
+export type Answer = "sound" | "impaired" | "none";
 
 interface Health {
   /** Rounds since its last answer. */
   silentRounds: number;
   hasAnswered: boolean;
+  /** Impaired answers since its last sound one. */
+  impairedAnswers: number;
   /** Rounds of answers that it still owes after a failure. */
   owedRounds: number;
 }
@@ -45,18 +58,26 @@ export class GatewayChoice {
 
   /** Replaces the gateways. Those that remain keep their state. */
   follow(names: readonly string[]): void {
-    const fresh = (): Health => ({ silentRounds: steadyRounds - 1, hasAnswered: false, owedRounds: 0 });
+    const fresh = (): Health => ({
+      silentRounds: steadyRounds - 1,
+      hasAnswered: false,
+      impairedAnswers: 0,
+      owedRounds: 0,
+    });
     this.#gateways = new Map(names.map((name) => [name, this.#gateways.get(name) ?? fresh()]));
     this.#choose();
   }
 
   /** Ends a round, and returns the gateways to probe in the next one, once per probe. */
-  round(hasAnswered: (gateway: string) => boolean): string[] {
+  round(answerOf: (gateway: string) => Answer): string[] {
     for (const [name, health] of this.#gateways) {
-      const isAnswered = hasAnswered(name);
+      const answer = answerOf(name);
+      const isAnswered = answer !== "none";
+      if (isAnswered) health.impairedAnswers = answer === "sound" ? 0 : health.impairedAnswers + 1;
       health.silentRounds = isAnswered ? 0 : health.silentRounds + 1;
       health.hasAnswered ||= isAnswered;
-      health.owedRounds = hasFailed(health) ? returnRounds : Math.max(0, health.owedRounds - 1);
+      health.owedRounds =
+        hasFailed(health) || isImpaired(health) ? returnRounds : Math.max(0, health.owedRounds - 1);
     }
     this.#choose();
     return [...this.#gateways].flatMap(([name, health]) => Array<string>(probesFor(health)).fill(name));
@@ -64,10 +85,12 @@ export class GatewayChoice {
 
   #choose(): void {
     const current = this.#gateways.get(this.#chosen ?? "");
-    const isKept = current !== undefined && !isSilent(current);
+    const hasSound = this.#gateways.values().some((each) => works(each) && each.impairedAnswers === 0);
+    const isPassedOver = (health: Health) => hasSound && isImpaired(health);
+    const isKept = current !== undefined && !isSilent(current) && !isPassedOver(current);
     for (const [name, health] of this.#gateways) {
       if (isKept && health === current) return;
-      if (!works(health) || (isKept && health.owedRounds > 0)) continue;
+      if (!works(health) || isPassedOver(health) || (isKept && health.owedRounds > 0)) continue;
       this.#chosen = name;
       return;
     }
@@ -77,6 +100,10 @@ export class GatewayChoice {
 
 function isSilent({ silentRounds }: Health): boolean {
   return silentRounds > gatewayMissesMax;
+}
+
+function isImpaired({ impairedAnswers }: Health): boolean {
+  return impairedAnswers > impairedAnswersMax;
 }
 
 function works(health: Health): boolean {

@@ -8,8 +8,14 @@
 import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import { type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import type { Kernel, SynSocket } from "../../../kernel/index.ts";
-import { GatewayChoice } from "./gateway-choice.ts";
-import { gatewayLogGroup, gatewayProbeBytes, gatewayProbePorts, probeSequence } from "./marks.ts";
+import { type Answer, GatewayChoice } from "./gateway-choice.ts";
+import {
+  blockedOffset,
+  gatewayLogGroup,
+  gatewayProbeBytes,
+  gatewayProbePorts,
+  probeSequence,
+} from "./marks.ts";
 
 export class GatewayProbes {
   readonly #kernel: Pick<Kernel, "openSynSocket">;
@@ -38,14 +44,23 @@ export class GatewayProbes {
     this.#choices = new Map(choices);
   }
 
-  /** Reads the answers of the last round, and begins the next. */
-  round(source: Ip, addressOf: (gateway: string) => Ip | undefined): void {
+  /** Reads the answers of the last round, and begins the next. `lacksTunnel`: the route needs another tunnel too, which is silent. */
+  round(
+    source: Ip,
+    addressOf: (gateway: string) => Ip | undefined,
+    lacksTunnel: (range: Cidr, gateway: string) => boolean,
+  ): void {
     const socket = this.#open();
     if (!socket) return;
     const answers = new Set(socket.resets().map(({ source: gateway, ack }) => `${gateway} ${ack}`));
     for (const [range, choice] of this.#choices) {
       const ack = probeSequence(range) + 1;
-      for (const gateway of choice.round((name) => answers.has(`${addressOf(name)} ${ack}`))) {
+      const answerOf = (name: string): Answer => {
+        if (answers.has(`${addressOf(name)} ${ack + blockedOffset}`)) return "impaired";
+        if (!answers.has(`${addressOf(name)} ${ack}`)) return "none";
+        return lacksTunnel(range, name) ? "impaired" : "sound";
+      };
+      for (const gateway of choice.round(answerOf)) {
         const destination = addressOf(gateway);
         const probe = { source, ...gatewayProbePorts, window: 1024, bytes: gatewayProbeBytes, ack };
         try {

@@ -12,9 +12,17 @@ import {
   cidrPrefix,
   type Ip,
   ipAdd,
+  isLinkLocal,
 } from "../../../base/addr/index.ts";
-import { chosenRoute, type Kernel, type Link, type Route } from "../../../kernel/index.ts";
-import { isOurs, routeProtocol } from "../../../overlay/index.ts";
+import { type Address, chosenRoute, type Kernel, type Link, type Route } from "../../../kernel/index.ts";
+import { isGuestPort, isOurs, routeProtocol } from "../../../overlay/index.ts";
+
+/** A route of the host to a part of the range, such as that of a LAN in a site's wider range. */
+export interface WayPart {
+  readonly to: Cidr;
+  readonly link: string;
+  readonly source?: Ip | undefined;
+}
 
 export type Way =
   | {
@@ -22,12 +30,19 @@ export type Way =
       readonly source?: Ip | undefined;
       /** No route but the default one covers the range. */
       readonly isDefaultRoute: boolean;
-      /** The links of all routes to the range, if the default route must not take their place. */
-      readonly links?: readonly string[];
+      readonly parts: readonly WayPart[];
+      /** Absent if the default route serves the whole range. */
+      readonly guard?: ExitGuard | undefined;
       readonly problem?: undefined;
     }
-  /** `problem` completes "gateway NAME …". */
-  | { readonly problem: string; readonly links?: undefined };
+  /** `problem` completes "gateway NAME …". `isLost`: the operator can accept the host's present routes. */
+  | { readonly problem: string; readonly isLost?: true; readonly guard?: undefined };
+
+/** The links of the host's routes to these ranges, whose place the default route must not take. */
+export interface ExitGuard {
+  readonly ranges: readonly Cidr[];
+  readonly links: readonly string[];
+}
 
 export interface HostWays {
   readonly addresses: ReadonlySet<Ip>;
@@ -38,7 +53,7 @@ export interface HostWays {
 
 type WayKernel = Pick<Kernel, "links" | "addresses" | "routes" | "routeTo" | "hasCarrier">;
 
-/** Routes inside a range that are tried if the range as a whole has none. */
+/** Routes inside a range that are followed. */
 const partsMax = 8;
 
 /** @throws KERNEL_REFUSED */
@@ -50,7 +65,8 @@ export async function readHostWays(kernel: WayKernel, ranges: readonly Cidr[]): 
     ({ protocol, type, to }) => protocol !== routeProtocol && type === "unicast" && cidrPrefix(to) > 0,
   );
   const ways = new Map<Cidr, Way>();
-  for (const range of ranges) ways.set(range, await wayTo(kernel, range, routes, links));
+  const outer = outerLinks([...links.values()], addresses);
+  for (const range of ranges) ways.set(range, await wayTo(kernel, range, routes, links, outer));
   return {
     addresses: new Set(addresses.map(({ ip }) => ip)),
     subnets: addresses
@@ -60,32 +76,72 @@ export async function readHostWays(kernel: WayKernel, ranges: readonly Cidr[]): 
   };
 }
 
+/** The links of containers and virtual machines come and go, so the loss of one is no failure of a gateway. */
+function outerLinks(links: readonly Link[], addresses: readonly Address[]): ReadonlyMap<number, Link> {
+  const isOuter = ({ index, detail }: Link) =>
+    addresses.some(({ ip, linkIndex }) => linkIndex === index && !isLinkLocal(ip)) &&
+    (detail.kind !== "bridge" || links.some((port) => port.masterIndex === index && !isGuestPort(port)));
+  return new Map(links.filter(isOuter).map((link) => [link.index, link]));
+}
+
+/** Returns the routes that the host really takes, the first of each link before all others. */
+async function partsOf(
+  kernel: WayKernel,
+  inside: readonly Route[],
+  outer: ReadonlyMap<number, Link>,
+): Promise<WayPart[]> {
+  const usable = inside.filter(
+    ({ linkIndex = 0, isMultipath }) =>
+      !isMultipath && outer.has(linkIndex) && kernel.hasCarrier?.(linkIndex) !== false,
+  );
+  const ofLinks = [...Map.groupBy(usable, ({ linkIndex }) => linkIndex).values()];
+  const ordered = [
+    ...ofLinks.flatMap((each) => each.slice(0, 1)),
+    ...ofLinks.flatMap((each) => each.slice(1)),
+  ];
+  const parts: WayPart[] = [];
+  for (const { to, linkIndex = 0 } of ordered.slice(0, partsMax))
+    for (const ip of samplesOf(to)) {
+      const path = await chosenRoute(kernel, ip);
+      if (path?.linkIndex !== linkIndex) continue;
+      parts.push({ to, link: outer.get(linkIndex)?.name ?? "", source: path.source });
+      break;
+    }
+  return parts;
+}
+
 async function wayTo(
   kernel: WayKernel,
   range: Cidr,
   routes: readonly Route[],
   links: ReadonlyMap<number, Link>,
+  outer: ReadonlyMap<number, Link>,
 ): Promise<Way> {
   const overlapping = routes.filter(({ to }) => cidrOverlaps(to, range));
   const isCovered = overlapping.some(({ to }) => cidrContainsCidr(to, range));
-  const parts = isCovered ? [] : overlapping.slice(0, partsMax);
+  const inside = overlapping.filter(({ to }) => !cidrContainsCidr(to, range));
+  const tried = isCovered ? [] : inside.slice(0, partsMax);
   let problem = "has no route to the range";
-  for (const ip of [range, ...parts.map(({ to }) => to)].flatMap(samplesOf)) {
+  for (const ip of [range, ...tried.map(({ to }) => to)].flatMap(samplesOf)) {
     const path = await chosenRoute(kernel, ip);
     const link = path && links.get(path.linkIndex);
     if (!link) continue;
     // A range of one address may be the gateway itself.
     if (link.name === "lo" && cidrFirst(range) !== cidrLast(range)) continue;
     if (kernel.hasCarrier?.(link.index) !== false) {
+      const parts = await partsOf(kernel, inside, outer);
       const way = {
+        parts,
         link: link.name,
         source: path.source,
         isDefaultRoute: !isCovered && path.via !== undefined,
       };
       // Only the first link of a route with several next hops is known.
-      if (!isCovered || overlapping.some(({ isMultipath }) => isMultipath)) return way;
+      const ranges = isCovered ? [range] : parts.map(({ to }) => to);
+      if (ranges.length === 0 || overlapping.some(({ isMultipath }) => isMultipath)) return way;
       const names = overlapping.flatMap(({ linkIndex = 0 }) => links.get(linkIndex)?.name ?? []);
-      return { ...way, links: [...new Set([link.name, ...names])].toSorted() };
+      const allowed = new Set(isCovered ? [link.name, ...names] : names);
+      return { ...way, guard: { ranges, links: [...allowed].toSorted() } };
     }
     problem = `has no carrier on ${link.name}`;
   }

@@ -15,3 +15,6 @@ export const gatewayProbeBytes = 44;
 export function probeSequence(range: Cidr): number {
   return hash("sha256", `route ${range}`, "buffer").readUInt32BE() >>> 1;
 }
+
+/** A gateway whose firewall blocks the range adds this to the number that it acknowledges. */
+export const blockedOffset = 1;

@@ -6,11 +6,18 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
-import { type Cidr, cidrContains, cidrFamily, cidrOverlaps, type Ip } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrContains,
+  cidrFamily,
+  cidrOverlaps,
+  type Ip,
+  isIp,
+} from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { forEachEvent } from "../../../base/defects/index.ts";
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
-import type { ViewHandle } from "../../../control/index.ts";
+import { isSocket, splitHostPort, type ViewHandle } from "../../../control/index.ts";
 import {
   type AgentContext,
   type Dataplane,
@@ -20,8 +27,9 @@ import {
   type TenantEntry,
   writeJson,
 } from "../../../daemon/agent/index.ts";
-import type { HostUses } from "../../../host/index.ts";
+import { type HostUses, hostNameServers } from "../../../host/index.ts";
 import {
+  backendOf,
   type DesiredExtension,
   type EndpointSpec,
   type NodeDesired,
@@ -59,6 +67,7 @@ interface Sources extends Pick<AgentContext, "kernel" | "clock" | "log"> {
   readonly journal: Store;
   readonly connection: {
     readonly fabric: ViewHandle;
+    readonly client: { readonly state: { readonly connected: boolean } };
     fabricServers(): readonly string[];
     reportChanged(): void;
   };
@@ -89,6 +98,8 @@ export class NodeRoutes {
   #involvements: readonly Involvement[] = [];
   #host: HostWays = { addresses: new Set(), subnets: [], ways: new Map() };
   #servers: readonly Ip[] = [];
+  #nameServers: readonly Ip[] = [];
+  #blocked: readonly Cidr[] = [];
   #isMember = true;
   #former: readonly RetiredRoute[];
   #desired: RoutingExtension | undefined;
@@ -117,7 +128,10 @@ export class NodeRoutes {
     this.#former = memory.former;
     this.#probes = new GatewayProbes(kernel, memory.chosen);
     this.#exits = new Exits(memory.specific);
-    this.#serverAddresses = new ServerAddresses(() => connection.fabricServers(), clock);
+    this.#serverAddresses = new ServerAddresses(
+      () => [...connection.fabricServers(), ...this.#records.flatMap((route) => route.storeAddresses)],
+      clock,
+    );
     const runner = (action: string, pass: () => unknown) =>
       new Runner({ action, clock, pass, retryMs: 1000, onFailure: (error) => log.warn({ error }, action) });
     this.#rounds = runner("probe the gateways of routes", () => this.#round());
@@ -227,10 +241,18 @@ export class NodeRoutes {
 
   report(): { readonly routes?: RoutesShare } {
     const states = this.#states();
-    const isApplied = this.#applied === this.#desired;
-    const exits = states.flatMap(({ route: { range, changedAtMs }, way }) =>
-      way && isApplied ? [{ range, changedAtMs, ...way, links: undefined }] : [],
-    );
+    const exits = states.flatMap(({ route: { range, changedAtMs }, way }): RoutesShare["exits"] => {
+      const routeIn = (extension?: RoutingExtension) =>
+        extension?.routing.routes.find((each) => each.range === range);
+      if (!way || !isDeepStrictEqual(routeIn(this.#applied), routeIn(this.#desired))) return [];
+      if (way.problem !== undefined) return [{ range, changedAtMs, problem: way.problem }];
+      const { link, source, isDefaultRoute, parts } = way;
+      const furtherSources = [...new Set(parts.flatMap((part) => part.source ?? []))].filter(
+        (each) => each !== source,
+      );
+      const isBlocked = routeIn(this.#applied)?.isBlocked;
+      return [{ range, changedAtMs, link, source, isDefaultRoute, furtherSources, isBlocked }];
+    });
     const unserved = states.filter(isUnserved).map(({ route }) => route.range);
     return states.length > 0 ? { routes: { exits, unserved } } : {};
   }
@@ -257,9 +279,17 @@ export class NodeRoutes {
     const routeExits = (this.#routing?.routes ?? []).flatMap(({ range, pools }) => {
       const way = this.#exits.wayTo(range);
       const client = pools[0] ?? transitRanges[cidrFamily(range)];
-      return way && way.problem === undefined && way.link !== "lo" ? [{ range, link: way.link, client }] : [];
+      if (!way || way.problem !== undefined || way.link === "lo") return [];
+      const links = new Set([way.link, ...way.parts.map(({ link }) => link)]);
+      return [...links].map((link) => ({ range, link, client }));
     });
     return routeExits.length > 0 ? { routeExits } : {};
+  }
+
+  exitsBlocked(ranges: readonly Cidr[]): void {
+    if (isDeepStrictEqual(ranges, this.#blocked)) return;
+    this.#blocked = ranges;
+    this.#changed();
   }
 
   async close(): Promise<void> {
@@ -304,7 +334,10 @@ export class NodeRoutes {
     const needs = {
       view,
       subnets: this.#host.subnets,
-      servers: this.#servers,
+      servers: [
+        ...this.#servers,
+        ...(captured.length > 0 && this.#needsNameServers() ? this.#nameServers : []),
+      ],
       paths: captured.length > 0 ? wireguard.paths : [],
     };
     const isInRange = (cidr: Cidr) => captured.some(({ route }) => cidrOverlaps(route.range, cidr));
@@ -316,7 +349,8 @@ export class NodeRoutes {
       former: this.#former,
       uncaptured: captured.length > 0 ? uncapturedRanges(needs).filter(isInRange) : [],
       isOneSite: this.#isMember && !wireguard.spansNetworks,
-      exitLinksOf: (range) => this.#exits.wayTo(range)?.links,
+      blocked: this.#blocked,
+      guardOf: (range) => this.#exits.wayTo(range)?.guard,
       gatewayOf: (involvement) => this.#gatewayOf(involvement),
     });
     if (isDeepStrictEqual(routing, this.#desired?.routing)) return false;
@@ -329,6 +363,28 @@ export class NodeRoutes {
       table: (objects) => withRouteRules(routing, objects),
     };
     return true;
+  }
+
+  /** Only a server can renew the lease or name other gateways, so the lookup of its name must not wait for a gateway. */
+  #needsNameServers(): boolean {
+    const { connection } = this.#sources;
+    const isName = (server: string) => !isSocket(server) && !isIp(splitHostPort(server).host);
+    if (connection.client.state.connected || !connection.fabricServers().some(isName)) return false;
+    const hasNameServer = ({ route }: RouteState) =>
+      this.#nameServers.some((ip) => cidrContains(route.range, ip));
+    return !this.#isMember || this.#states().filter(hasNameServer).some(isUnserved);
+  }
+
+  /** The gateway's agent answers the probes of the mesh, so only an answer through VXLAN shows that WireGuard is at fault. */
+  #lacksWireguard(range: Cidr, gateway: string): boolean {
+    const { wireguard, clock } = this.#sources;
+    const path = wireguard.pathTo(gateway);
+    if (path?.wireguard.way !== "silent" || path.way === "silent") return false;
+    const { history, sinceMs } = path.wireguard;
+    if (history.length === 0 && clock.wallMs() - sinceMs < routeLimits.firstHandshakeMs) return false;
+    const used = this.#usedNetworks();
+    const networks = this.#involvements.find(({ route }) => route.range === range)?.networks ?? [];
+    return networks.some((network) => used.has(network.name) && backendOf(network)?.encrypts);
   }
 
   /** A gateway without an exit uses only another that answers, so two of them never send a packet in a circle. */
@@ -345,7 +401,11 @@ export class NodeRoutes {
     if (!own) return this.#probes.close();
     this.#rounds.requestIn(routeLimits.gatewayRoundMs);
     const before = this.#states();
-    this.#probes.round(own, (gateway) => this.#transit.get(gateway)?.[4]);
+    this.#probes.round(
+      own,
+      (gateway) => this.#transit.get(gateway)?.[4],
+      (range, gateway) => this.#lacksWireguard(range, gateway),
+    );
     const after = this.#states();
     for (const [index, { route, gateway }] of after.entries())
       if (gateway !== before[index]?.gateway)
@@ -368,8 +428,10 @@ export class NodeRoutes {
       served.map(({ range }) => range),
     );
     this.#exits.follow(served, this.#host.ways);
-    if (this.#involvements.some(({ capturesHost }) => capturesHost))
+    if (this.#involvements.some(({ capturesHost }) => capturesHost)) {
+      this.#nameServers = hostNameServers();
       this.#servers = await this.#serverAddresses.current();
+    }
     if (this.#involvements.length > 0) this.#hostReader.requestIn(routeLimits.hostReadMs);
     if (this.#applied || this.#desired) this.#changed();
     this.#finisher.requestIn(0);
@@ -413,7 +475,7 @@ export class NodeRoutes {
     const translations = [
       routing.own,
       routing.retired,
-      routing.routes.map((route) => ({ ...route, gateway: "" })),
+      routing.routes.map((route) => ({ ...route, gateway: "", isBlocked: false })),
     ];
     if (isDeepStrictEqual(translations, this.#swept)) return;
     const blocks = (dataplane.view.prefixes.get(this.#self) ?? []).map(({ cidr }) => cidr);

@@ -21,7 +21,7 @@ import {
   wireguardPrefix,
 } from "../../../overlay/index.ts";
 import { transitRanges } from "../transit-addresses.ts";
-import { gatewayLogGroup, gatewayProbePorts, probeSequence, replyMark } from "./marks.ts";
+import { blockedOffset, gatewayLogGroup, gatewayProbePorts, probeSequence, replyMark } from "./marks.ts";
 import type { NodeRoute, Routing } from "./routing.ts";
 
 const { addMark, addressSet, branch, chain, cidrElement, dialled, drop, field, link, match } = nftSyntax;
@@ -182,11 +182,13 @@ function probeRules(inChain: string, { own, routes }: Routing): NftObject[] {
   const toSelf = match("==", field("ip", "daddr"), own[4]);
   const exits = routes.filter(({ role }) => role === "exit");
   return branch(inChain, [inTransit("daddr"), inTransit("saddr")], "routes_probes", (target) => [
-    ...exits.map(({ range }) =>
-      rule(target, toSelf, ...isProbe, tcp("sequence", probeSequence(range)), {
+    ...exits.map(({ range, isBlocked }) => {
+      const sequence = probeSequence(range);
+      const warning = { mangle: { key: field("tcp", "sequence"), value: sequence + blockedOffset } };
+      return rule(target, toSelf, ...isProbe, tcp("sequence", sequence), ...(isBlocked ? [warning] : []), {
         reject: { type: "tcp reset" },
-      }),
-    ),
+      });
+    }),
     rule(target, toSelf, ...isAnswer, { log: { group: gatewayLogGroup } }),
     rule(target, toSelf, drop),
     ...(routes.length > 0 ? [isProbe, isAnswer] : []).map((each) => rule(target, ...each, nftSyntax.accept)),
@@ -240,8 +242,17 @@ function forwardRules(used: readonly Terms[]): NftObject[] {
       rule("forward", inSet("daddr", "routes_ranges"), { jump: { target: name } }),
       // When a link goes down, the default route takes over before the agent can know.
       ...routes.flatMap((route) => {
-        const elsewhere = route.exitLinks?.map((each) => link("oifname", "!=", each));
-        return elsewhere ? [rule(name, ...admittedBy(route), ...elsewhere, ...refuse("route-exit"))] : [];
+        const { ranges = [], links = [] } = route.guard ?? {};
+        const elsewhere = links.map((each) => link("oifname", "!=", each));
+        return ranges.map((part) =>
+          rule(
+            name,
+            inRange("daddr", part),
+            inSet("saddr", clientsSet(route)),
+            ...elsewhere,
+            ...refuse("route-exit"),
+          ),
+        );
       }),
       ...routes.map((route) =>
         rule(name, ...admittedBy(route), { goto: { target: route.role === "exit" ? leaving : sending } }),

@@ -54,6 +54,7 @@ export const routesPart = agentPart({
       report: () => routes?.report() ?? {},
       featuresInUse: () => ({ routes: routes?.ranges ?? [] }),
       hostUses: () => routes?.hostUses() ?? {},
+      exitsBlocked: (ranges) => routes?.exitsBlocked(ranges),
       tenantProblems: () => routes?.tenantProblems() ?? [],
       status: () => routes?.status() ?? [],
     };

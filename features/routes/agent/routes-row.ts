@@ -5,7 +5,6 @@ import type { Fault } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { shellWord, someOf } from "../../../base/text/index.ts";
 import type { RouteRecord } from "../route.ts";
-import { lostRoute } from "./exits.ts";
 import type { Way } from "./host-ways.ts";
 import { gatewayLogGroup } from "./marks.ts";
 
@@ -69,7 +68,7 @@ function gatewayProblems(state: RouteState): Problem[] {
 function exitProblems(self: string, { route: { range, via }, way }: RouteState): Problem[] {
   if (way?.problem === undefined) return [];
   const update = `heddle route update ${shellWord(range)} --via ${via.map(shellWord).join(" ")}`;
-  const accept = way === lostRoute ? `, or accept the default route with \`${update}\`` : "";
+  const accept = way.isLost ? `, or accept the default route with \`${update}\`` : "";
   const summary = `gateway ${self} of the route ${range} ${way.problem}`;
   return [{ code: "gateway-without-exit", summary, fix: `restore that link or route of the host${accept}` }];
 }

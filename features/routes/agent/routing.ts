@@ -10,6 +10,7 @@ import { backendOf } from "../../../overlay/index.ts";
 import type { FabricIdentity } from "../../../registry/index.ts";
 import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyLostGateway } from "../route.ts";
 import type { TransitAddress } from "../transit-addresses.ts";
+import type { ExitGuard } from "./host-ways.ts";
 import { rangeWithout } from "./range-without.ts";
 
 /** A route in which this node takes part. */
@@ -30,7 +31,9 @@ export interface NodeRoute {
   /** The gateway to which this node sends. Absent on an exit, and if there is none. */
   readonly gateway?: string | undefined;
   /** On an exit: the only links by which the packets may leave. Absent: any. */
-  readonly exitLinks?: readonly string[] | undefined;
+  readonly guard?: ExitGuard | undefined;
+  /** On an exit: a firewall of the host seems to drop the packets, so its answers send the clients to a spare. */
+  readonly isBlocked: boolean;
   readonly pools: readonly Cidr[];
   /** Those of `pools` that must use WireGuard. */
   readonly encrypted: readonly Cidr[];
@@ -70,7 +73,9 @@ export interface RoutingInput {
   /** The addresses that the host must keep reaching by itself. */
   readonly uncaptured: readonly Cidr[];
   readonly isOneSite: boolean;
-  exitLinksOf(range: Cidr): readonly string[] | undefined;
+  /** The ranges that a firewall of the host blocks. */
+  readonly blocked: readonly Cidr[];
+  guardOf(range: Cidr): ExitGuard | undefined;
   /** Returns this node's own name if it is an exit. */
   gatewayOf(involvement: Involvement): string | undefined;
 }
@@ -135,7 +140,8 @@ function nodeRoute(involvement: Involvement, input: RoutingInput): NodeRoute {
     range,
     role,
     gateway: role === "exit" ? undefined : chosen,
-    exitLinks: role === "exit" ? input.exitLinksOf(range) : undefined,
+    guard: role === "exit" ? input.guardOf(range) : undefined,
+    isBlocked: role === "exit" && input.blocked.includes(range),
     pools: poolsOf(networks),
     encrypted: poolsOf(networks.filter((network) => backendOf(network)?.encrypts)),
     directNetworks: networks.filter((network) => backendOf(network)?.usesSharedLinks).map(({ name }) => name),

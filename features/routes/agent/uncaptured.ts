@@ -7,6 +7,7 @@ import type { MeshPath } from "../../../overlay/index.ts";
 export interface HostNeeds {
   readonly view: Pick<FabricView, "nodes" | "peers">;
   readonly subnets: readonly Cidr[];
+  /** The servers, their store, and the name servers while the node needs them to find a server. */
   readonly servers: readonly Ip[];
   /** Their endpoints may be the addresses of NATs, which no record has. */
   readonly paths: readonly MeshPath[];

@@ -197,7 +197,7 @@ test("a tenant's machine gets only the routes of its own networks, and never for
   const seen = (...routes: readonly object[]) =>
     visibleItem(view, ["fabric", ""], routesKey, JSON.stringify(routes));
   expect(JSON.parse(seen(routeOf("genomics", "physics"), routeOf("shop")) ?? "")).toEqual([
-    { ...routeOf("physics"), nodes: false },
+    { ...routeOf("physics"), nodes: false, storeAddresses: [] },
   ]);
   expect(seen(routeOf("genomics"))).toBeUndefined();
   expect(seen({ networks: [{ name: "physics", createdAtMs: 1 }] }), "a predecessor's").toBeUndefined();

@@ -17,6 +17,7 @@ import { type ShownRoute, showRoute } from "./shown-route.ts";
 
 export interface DirectorySources {
   readonly store: Store;
+  readonly storeAddresses: () => readonly string[];
   readonly clock: Pick<Clock, "wallMs">;
   readonly registry: RegistryReads;
   readonly reports: Pick<NodeReports, "share">;
@@ -173,6 +174,7 @@ export class RouteDirectory {
         viaIds: route.via.map(
           (name) => current?.viaIds[keptGateways.indexOf(name)] ?? registry.node(name)?.id ?? "",
         ),
+        storeAddresses: route.nodes ? this.#sources.storeAddresses() : [],
         changedAtMs,
         waysAcceptedAtMs: acceptsWays ? changedAtMs : current.waysAcceptedAtMs,
       };

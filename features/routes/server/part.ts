@@ -1,20 +1,28 @@
 /** The part behind `heddle route`. While the fabric has no route, it only watches one absent key. */
 import { backendsPart, nodeReportsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 import { routedRanges, routesKey } from "../../../registry/index.ts";
-import { PrefixMirror } from "../../../store/index.ts";
+import { PrefixMirror, storeAddresses } from "../../../store/index.ts";
 import type { RouteDirectory } from "./directory.ts";
 
 export const routesPart = serverPart({
   name: "routes",
   needs: { storage: storePart, api: backendsPart, reports: nodeReportsPart },
-  async open({ clock, teardown }, { storage: { store }, api: { registry, fabric }, reports }) {
+  async open({ options, clock, teardown }, { storage: { store }, api: { registry, fabric }, reports }) {
     const mirror = await PrefixMirror.open(store, routesKey, clock);
     teardown.add("routes", () => mirror.close());
     const ranges = (network?: string) => routedRanges(mirror.records.get(""), network);
     let opened: Promise<RouteDirectory> | undefined;
     const routes = () =>
       (opened ??= import("./directory.ts").then(
-        (loaded) => new loaded.RouteDirectory({ store, clock, registry, reports, networks: fabric.networks }),
+        (loaded) =>
+          new loaded.RouteDirectory({
+            store,
+            storeAddresses: () => storeAddresses(options.store),
+            clock,
+            registry,
+            reports,
+            networks: fabric.networks,
+          }),
       ));
     return {
       value: routes,

@@ -9,8 +9,10 @@ import type { RoutesShare } from "../share.ts";
 const gatewayShape = z.strictObject({
   node: z.string(),
   state: z
-    .enum(["ready", "pending", "failed", "unobserved"])
-    .describe("`pending`: it has not reported on this change yet. `unobserved`: its agent is down."),
+    .enum(["ready", "blocked", "pending", "failed", "unobserved"])
+    .describe(
+      "`blocked`: its firewall seems to drop the packets, so it is the last choice. `pending`: it has not reported on this change yet. `unobserved`: its agent is down.",
+    ),
   problem: z.string().exactOptional(),
   link: z.string().exactOptional().describe("The link by which it reaches the range."),
   isDefaultRoute: z.boolean().exactOptional().describe("Only its default route leads to the range."),
@@ -19,6 +21,10 @@ const gatewayShape = z.strictObject({
     .string()
     .exactOptional()
     .describe("The address that the range must admit. Absent if a NAT with an unknown address lies between."),
+  furtherSources: z
+    .array(z.string())
+    .exactOptional()
+    .describe("The addresses under which it reaches parts of the range by other links."),
 });
 
 export const shownRouteShape = z
@@ -66,9 +72,16 @@ function showGateway(
   if (!registry.isLive(node)) return { node, state: "unobserved", problem: "its agent is down" };
   const exit = shareOf(node)?.exits.find((each) => each.range === range && each.changedAtMs === changedAtMs);
   if (!exit) return { node, state: "pending" };
-  const { link = "", source, isDefaultRoute = false, problem } = exit;
+  const { link = "", source, isDefaultRoute = false, furtherSources = [], isBlocked, problem } = exit;
   if (problem !== undefined) return { node, state: "failed", problem };
-  const ready = { node, state: "ready", link, isDefaultRoute } as const;
+  const ready = {
+    node,
+    state: isBlocked ? "blocked" : "ready",
+    ...(isBlocked && { problem: "its firewall blocks the range; run `heddle doctor` there" }),
+    link,
+    isDefaultRoute,
+    ...(furtherSources.length > 0 && { furtherSources }),
+  } as const;
   if (source === undefined || !isIp(source)) return ready;
   const ip = parseIp(source);
   const isTranslated = isPublicIp(cidrFirst(range)) && !isPublicIp(ip) && isDefaultRoute;

@@ -176,5 +176,7 @@ function problem(by: Firewall, blocked: readonly Blocked[]): Finding[] {
   const opensNothing =
     cautions.length === 0 &&
     overruled.every(({ flow: { kind } }) => kind === "replies" || kind === "loopback");
-  return [isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) }];
+  const finding = isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) };
+  const blockedRanges = [...new Set(blocked.flatMap(({ flow }) => flow.range ?? []))];
+  return [{ ...finding, ...(blockedRanges.length > 0 && { blockedRanges }) }];
 }

@@ -125,6 +125,16 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
   });
 });
 
+test("the nodes in a route's range find their direct paths", { timeout: 120_000 }, async () => {
+  await addRoute("10.77.1.0/24");
+  const { ipv4 } = await site.attach("s1", "demo");
+  await site.attach("s2", "demo");
+  for (const host of [s1, s2]) await site.cluster.fabric.agent(host).killHard();
+  for (const host of [s1, s2]) await site.cluster.startAgent(host);
+  await waitFor("a direct path", () => s2.run(["ip", "route", "get", ipv4]).includes("dev eth0"));
+  expect(near.run(near.heddle("flows", "--dropped"))).not.toContain("7272/udp");
+});
+
 describe("--nodes", { timeout: 120_000 }, () => {
   const range = "10.77.3.0/24";
 

@@ -16,6 +16,7 @@ import {
   hostPrefix,
   type NftObject,
   nftSyntax,
+  probePorts,
   refuse,
   vxlanDevice,
   wireguardPrefix,
@@ -48,6 +49,13 @@ const isLocal = (side: Side) => match("==", { fib: { result: "type", flags: [sid
 const tcp = (name: string, value: number) => match("==", field("tcp", name), value);
 const isProbe = [tcp("sport", gatewayProbePorts.sourcePort), tcp("dport", gatewayProbePorts.port)];
 const isAnswer = [tcp("sport", gatewayProbePorts.port), tcp("dport", gatewayProbePorts.sourcePort)];
+/** Nodes prove their direct paths with packets between their underlay addresses, which a range may contain. */
+const isGreeting = [
+  fromVxlan,
+  match("==", field("udp", "sport"), probePorts.sourcePort),
+  match("==", field("udp", "dport"), probePorts.port),
+  isLocal("daddr"),
+];
 
 type Side = "saddr" | "daddr";
 type Statements = readonly unknown[];
@@ -142,6 +150,7 @@ function arrivalRules(routing: Routing, used: readonly Terms[], chains: Readonly
       ),
     ),
     rule(name, isReply, pass),
+    rule(name, ...isGreeting, pass),
     ...used.flatMap((terms) => [
       ...inboundRefusals(name, terms),
       rule(name, terms.inSet("daddr", "routes_ranges"), { goto: { target: admission } }),

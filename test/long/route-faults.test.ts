@@ -140,7 +140,8 @@ describe("--nodes", { timeout: 120_000 }, () => {
 
   test("lets a node whose lease has ended look up its server, though the name server is in the range", async () => {
     const { lab } = site.cluster;
-    const [names, laptop] = [lab.addHost("names", 3), lab.addHost("laptop", 2)];
+    const names = lab.addHost("names", 3);
+    const laptop = lab.addHost("laptop", 2);
     const zone = [`--address=/heddle.corp.example/${near.address}`, "--local=/corp.example/"];
     names.start(["dnsmasq", "-k", "--conf-file=", "--pid-file=", "--no-resolv", ...zone]);
     await serveSources(names);

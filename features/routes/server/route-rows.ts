@@ -40,13 +40,13 @@ function gatewayProblems({ range, via, gateways, unserved }: ShownRoute): Proble
 function networkProblems({ range, networks, removedNetworks }: ShownRoute, fabric: FabricFacts): Problem[] {
   const replaced = removedNetworks.filter((name) => fabric.networks.includes(name));
   if (replaced.length === 0) return [];
-  const all = [...networks, ...replaced].map(shellWord).join(" ");
+  const all = [...networks, ...replaced];
   return [
     {
       code: "route-network-replaced",
       subject: range,
       summary: `network ${someOf(replaced)} was created again, so the route ${range} no longer admits it`,
-      fix: `to admit it, run \`heddle route update ${shellWord(range)} --network ${all}\`; otherwise update the route without it, or remove the route`,
+      fix: `to admit it, run \`heddle route update ${shellWord(range)} --network ${all.map(shellWord).join(" ")}\`; otherwise update the route without it, or remove the route`,
     },
   ];
 }

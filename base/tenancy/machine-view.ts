@@ -18,6 +18,10 @@ export class MachineView {
     return this.#tenancy.ofName(name) === this.tenant;
   }
 
+  ownsNetworkNamed(name: string): boolean {
+    return this.#tenancy.ofNetwork(name) === this.tenant;
+  }
+
   /** False for an earlier network of the same name, which may have had another owner. */
   ownsNetwork({ name, createdAtMs }: Pick<PooledNetwork, "name" | "createdAtMs">): boolean {
     return this.#tenancy

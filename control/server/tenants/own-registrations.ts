@@ -32,7 +32,7 @@ function isOwn(scope: MachineView, service: ServiceRecord): boolean {
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;
   if (address === "")
-    return container?.name === dottedNamesList ? scope.ownsNetwork(container.network) : isNodeFact(name);
+    return container?.name === dottedNamesList ? scope.ownsNetworkNamed(container.network) : isNodeFact(name);
   const network = scope.ownNetworkAt(address)?.toLowerCase();
   return network !== undefined && (container?.network === network || peerGroupOf(name) !== undefined);
 }

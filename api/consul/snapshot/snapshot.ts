@@ -19,6 +19,8 @@ export const snapshotLimits = {
   spooledInMemoryBytesMax: 16 * 1024 * 1024,
   /** Time for which a server discards the rest of a refused upload before it answers. */
   refusedUploadWaitMs: 1000,
+  /** Maximum that it discards in that time. Discarded bytes take memory until the next collection of garbage. */
+  refusedUploadBytesMax: 32 * 1024 * 1024,
 } as const;
 
 const about = { heddle: z.literal("snapshot"), datacenter: z.string(), revision: z.int(), at: z.string() };

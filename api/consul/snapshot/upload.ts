@@ -15,7 +15,11 @@ export async function unpackUpload(request: ApiRequest, bytesMax = snapshotBytes
   } finally {
     // Some clients read no answer while they send, and would see a broken connection instead of the reason.
     const discard = async () => {
-      while (!isAnswered && !(await parts.next()).done);
+      for (let bytes = 0; !isAnswered && bytes <= snapshotLimits.refusedUploadBytesMax; ) {
+        const part = await parts.next();
+        if (part.done) break;
+        bytes += part.value.length;
+      }
       await parts.return?.();
     };
     await waitAtMost(

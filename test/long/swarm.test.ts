@@ -243,13 +243,24 @@ test("without a manager, tasks keep their addresses and names; after its return,
 });
 
 test("a tenant's task with a port of the ingress mesh is reported", async () => {
-  expect(heddle("tenant", "add", "physics", "--swarm").status).toBe(0);
+  expect(heddle("tenant", "add", "physics", "--swarm", "--pool=10.61.0.0/16").status).toBe(0);
   lab.createService("physics-web", "--network=physics", lab.on(h2), "--publish=8081:80", ...webServer);
   await expect.poll(() => lab.problems(h2)).toMatchObject([{ fix: expect.stringContaining("mode=host") }]);
   update("--publish-rm=80", "--publish-add=published=8081,target=80,mode=host", "physics-web");
   await expect.poll(() => h3.tryRun(["curl", "-sfm3", `http://${h2.address}:8081/`]).status).toBe(0);
   await expect.poll(() => lab.problems(h2)).toEqual([]);
+});
+
+test("the service of a removed tenant does not start in the network of a successor with the same pool", async () => {
+  update("--replicas=0", "physics-web");
+  await lab.until("the removal", () => heddle("tenant", "rm", "physics", "--yes").status === 0);
+  expect(heddle("tenant", "add", "physics", "--swarm", "--pool=10.61.0.0/16").status).toBe(0);
+  update("--replicas=1", "physics-web");
+  const errors = () => docker("service", "ps", "--no-trunc", "--format={{.Error}}", "physics-web");
+  await expect.poll(errors).toContain("which had another owner");
+  expect(lab.tasks(h2, "physics-web")).toEqual([]);
   docker("service", "rm", "physics-web");
+  for (const host of [h1, h2]) await expect.poll(() => lab.problems(host)).toEqual([]);
 });
 
 test("the purge of a worker removes the plugin, and Swarm moves its tasks", async () => {

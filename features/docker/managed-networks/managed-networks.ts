@@ -21,6 +21,7 @@ import {
   type EngineChange,
   type EngineClient,
   type EngineNetwork,
+  markOf,
   swarmDriverName,
 } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -196,6 +197,7 @@ export class ManagedNetworks {
       ...desiredNetwork(network, hasIpv6),
       isLocal: network.docker === true,
       config: network.swarm ? configName(network) : "",
+      mark: markOf(network),
     }));
   }
 

@@ -65,7 +65,10 @@ export function isManaged({ driver, labels }: EngineNetwork): boolean {
 }
 
 /** The body of `POST /networks/create`. The network's name is no option of the IPAM driver, so nodes take whole blocks. */
-export function creationBody({ name, subnets, isInternal }: DesiredNetwork): object {
+export function creationBody(
+  { name, subnets, isInternal }: DesiredNetwork,
+  options: Readonly<Record<string, string>> = {},
+): object {
   return {
     Name: name,
     // Before Docker 25, an engine otherwise accepts a second network of the same name.
@@ -75,7 +78,7 @@ export function creationBody({ name, subnets, isInternal }: DesiredNetwork): obj
     EnableIPv4: hasFamily(subnets, 4),
     EnableIPv6: hasFamily(subnets, 6),
     IPAM: { Driver: driverName, Config: subnets.map((Subnet) => ({ Subnet })) },
-    Options: { [networkOption]: name, [createOption]: "false" },
+    Options: { [networkOption]: name, [createOption]: "false", ...options },
     Labels: { [managedLabel]: "true" },
   };
 }

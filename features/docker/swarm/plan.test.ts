@@ -7,7 +7,7 @@ import { type EngineNetwork, swarmDriverName } from "../../../plugins/index.ts";
 import { chooseLocal, configName, planSwarm, type SwarmObserved, type SwarmState } from "./plan.ts";
 
 const subnets = [parseCidr("10.50.0.0/16")];
-const shop = { name: "shop", subnets, isInternal: false, config: "heddle-config-shop" };
+const shop = { name: "shop", subnets, isInternal: false, config: "heddle-config-shop", mark: "/1" };
 
 const listed = (name: string, rest: Partial<EngineNetwork>): EngineNetwork => ({
   id: `id of ${name}`,

@@ -16,7 +16,7 @@ import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import { shellWord, someOf } from "../../../base/text/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import { type EngineNetwork, networkOption, swarmDriverName } from "../../../plugins/index.ts";
+import { type EngineNetwork, markOption, networkOption, swarmDriverName } from "../../../plugins/index.ts";
 import {
   containersIn,
   creationBody,
@@ -34,6 +34,8 @@ import type { SwarmNetworks } from "./questions.ts";
 export interface SwarmDesire extends DesiredNetwork {
   /** The name of its configuration-only network. */
   readonly config: string;
+  /** Docker creates a node's copy of the network with each first task, so only the configuration can tell the driver its owner. */
+  readonly mark: string;
 }
 
 export interface SwarmState {
@@ -68,7 +70,7 @@ const code = "docker-network-missing";
 
 /**
  * A Swarm's network outlives its tasks, and finds its configuration by name. So that of a tenant has the time of the network's
- * creation in its name, and the services of a former tenant cannot start in the network of its successor.
+ * creation in its name, and the services of a former tenant never get the configuration of its successor.
  */
 export function configName(network: NetworkRecord): string {
   const mark = tenantOfNetwork(network) === undefined ? "" : `.${network.createdAtMs}`;
@@ -168,8 +170,9 @@ function planConfig(plan: SwarmPlan, wanted: SwarmDesire, observed: SwarmObserve
   }
   const problem = overlapProblem(wanted, observed);
   const Labels = { [managedLabel]: "true", [subnetsLabel]: wanted.subnets.join(",") };
+  const common = creationBody(wanted, { [markOption]: wanted.mark });
   // A configuration cannot be internal; the Swarm's network is.
-  const body = { ...creationBody(wanted), Name: config, ConfigOnly: true, Internal: false, Labels };
+  const body = { ...common, Name: config, ConfigOnly: true, Internal: false, Labels };
   if (!problem) plan.steps.push({ kind: "create", name: config, body });
   return problem;
 }

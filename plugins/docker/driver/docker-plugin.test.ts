@@ -142,6 +142,26 @@ test.each(["this release", "an earlier release"])(
   },
 );
 
+test("a Swarm's network does not return with its next task if another owner has its name and its pool", async () => {
+  const node = await dockerNode(demo);
+  const rig = await dockerRig(node);
+  const before = node.networks.get("demo") ?? expect.unreachable();
+  const successor = {
+    ...before,
+    labels: { "heddle.io/tenant": "demo" },
+    generation: firstGeneration,
+    createdAtMs: 2,
+  };
+  node.networks.set("demo", successor);
+  const create = async (mark: string) => {
+    const pool = await requestPool(rig, { Pool: demo.pools[0]?.cidr });
+    const options = { "heddle.network": "demo", "heddle.mark": mark };
+    return (await rig.call("NetworkDriver.CreateNetwork", networkMessage("n1", pool, options)))["Err"];
+  };
+  for (const mark of ["demo/1", "/1"]) expect(await create(mark)).toContain("docker service rm");
+  expect(await create("demo/2")).toBeUndefined();
+});
+
 describe("the protocol", () => {
   test("activation returns both drivers, and every method returns an object", async () => {
     const rig = await dockerRig(await dockerNode(demo));

@@ -17,7 +17,7 @@ import {
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { shellLine } from "../../../host/index.ts";
-import { markOf } from "../../endpoint/network-mark.ts";
+import { isLeftOver, markOf } from "../../endpoint/network-mark.ts";
 import {
   allowsMasquerade,
   type BridgeOptions,
@@ -53,6 +53,12 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   const existing = plan.network(name);
   if (!existing && options.mustExist)
     throw invalid(id, `the fabric has no network "${name}"; see \`heddle network ls\``);
+  if (isLeftOver(options.mark, existing))
+    throw new FabricError(
+      "ENDPOINT_TENANT_CONFLICT",
+      `attach a container: the Swarm's network was made for an earlier network "${name}", which had another owner`,
+      { fix: "remove its services with `docker service rm`" },
+    );
   const bridgeOptions = bridgeOptionsIn({ ...parts.bridgeDefaults(), ...options.bridgeOptions });
   const spec = specOf(name, { ...options, bridgeOptions }, pools);
   const [refused] = unfollowedOptions(bridgeOptions, existing ?? spec);

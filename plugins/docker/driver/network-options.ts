@@ -13,6 +13,8 @@ import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
 export const networkOption = "heddle.network";
 /** `false` refuses a fabric network that does not exist, such as one that was deleted a moment ago. */
 export const createOption = "heddle.create";
+/** The owner for which the Docker network is made, as in endpoint/network-mark.ts. Default: the current one. */
+export const markOption = "heddle.mark";
 /** Overrides what the pool's options imply. Debian 13's Compose drops those. */
 const fixedOption = "heddle.fixed-addresses";
 /** Docker does not pass the labels of a network to its driver. */
@@ -22,6 +24,7 @@ const genericKey = "com.docker.network.generic";
 export interface NetworkOptions {
   readonly network?: string;
   readonly mustExist?: true;
+  readonly mark?: string;
   readonly backend?: string;
   readonly masquerade?: boolean;
   readonly mtu?: number;
@@ -43,6 +46,10 @@ const schema = z
     "heddle.backend": z.enum(backendNames).optional(),
     "heddle.masquerade": z.enum(["true", "false"]).optional(),
     [createOption]: z.enum(["true", "false"]).optional(),
+    [markOption]: z
+      .string()
+      .regex(/^[a-z0-9]{0,63}\/\d{1,16}$/, "is set by the agent; omit it")
+      .optional(),
     "heddle.policy": z.enum(isolations).optional(),
     [fixedOption]: z.enum(["true", "false"]).optional(),
     "com.docker.network.driver.mtu": size.optional(),
@@ -66,6 +73,7 @@ const known: ReadonlySet<string> = new Set([
   "heddle.policy",
   fixedOption,
   createOption,
+  markOption,
 ]);
 
 /** @throws DOCKER_OPTION_INVALID */
@@ -88,6 +96,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
     ...(network !== undefined && { network }),
     ...(given[createOption] === "false" && { mustExist: true }),
+    ...(given[markOption] && { mark: given[markOption] }),
     ...(given["heddle.backend"] && { backend: given["heddle.backend"] }),
     ...(masquerade && { masquerade: masquerade === "true" }),
     ...(mtu !== undefined && { mtu }),

@@ -84,7 +84,7 @@ interface Plan extends NetworkPlan {
 
 /** `heddle network create` prints this remark as a warning. */
 const uncheckedNames =
-  "no manager of this host's Swarm runs Heddle, so nothing shows whether the Swarm has a network of the same name";
+  "no manager of this host's Swarm runs Heddle and answers this host, so nothing shows whether the Swarm has a network of the same name";
 
 const name = "docker networks";
 /** A row counts from its second reading, and then travels to the server. */
@@ -302,7 +302,8 @@ export class ManagedNetworks {
       plugin,
       ownConfigs: own.ofSwarm,
     });
-    const isUnchecked = swarm?.networks.kind === "unmanaged" && choice.desired.length > 0;
+    const isUnchecked =
+      ["unmanaged", "forbidden"].includes(swarm?.networks.kind ?? "") && choice.desired.length > 0;
     const parts = [choice, local, ofSwarm];
     return {
       ...local,

@@ -32,6 +32,7 @@ const node = (role: SwarmState["role"], ...networks: SwarmNetwork[]): SwarmState
 });
 const silent: SwarmState = { role: "worker", networks: { kind: "silent", reason: "it is down" } };
 const unmanaged: SwarmState = { role: "worker", networks: { kind: "unmanaged" } };
+const forbidden: SwarmState = { role: "worker", networks: { kind: "forbidden" } };
 
 function plan(desired: readonly (typeof shop)[], observed: Partial<SwarmObserved>) {
   const { steps, ...rest } = planSwarm(desired, {
@@ -64,6 +65,10 @@ describe("planSwarm()", () => {
       remarks: [],
       isPostponed: false,
     });
+  });
+
+  test("finds no problem on the machine of a tenant, which may not ask the managers", () => {
+    expect(plan([shop], { swarm: forbidden })).toMatchObject({ steps: [], problems: [], remarks: [] });
   });
 
   test("removes the parts of a host that has left its Swarm", () => {
@@ -126,8 +131,14 @@ describe("chooseLocal()", () => {
   test("keeps the local network of a worker until the Swarm has its own", () => {
     const isChosen = (swarm: SwarmState) =>
       chooseLocal([shop], [shop], { networks: [local], swarm }).desired.length > 0;
-    expect([node("worker"), node("leader"), node("worker", own)].map(isChosen)).toEqual([true, false, false]);
+    const swarms = [node("worker"), node("leader"), node("worker", own), forbidden];
+    expect(swarms.map(isChosen)).toEqual([true, false, false, false]);
   });
+
+  test.each([node("worker"), unmanaged, forbidden, silent])(
+    "gives a node no new local network with the name of one for Swarm: $networks.kind",
+    (swarm) => expect(chooseLocal([shop], [shop], { networks: [], swarm }).desired).toEqual([]),
+  );
 });
 
 test("configName() differs for the successor of a tenant", () => {

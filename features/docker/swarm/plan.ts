@@ -112,9 +112,15 @@ export function chooseLocal(
       if (!isForSwarm) choice.remarks.push(`${name} becomes a local network when the Swarm's is gone`);
     } else if (taken) lack(takenProblem(taken, "docker"));
     else if (swarm?.networks.kind === "silent" && !exists) lack(silentProblem(name, swarm.networks.reason));
-    else if (!isForSwarm || swarm?.role !== "leader") choice.desired.push(wanted);
+    // A node may not know that its Swarm has the network, so it only keeps a local one that it has.
+    else if (!isForSwarm || !swarm || (exists && waitsForLeader(swarm))) choice.desired.push(wanted);
   }
   return choice;
+}
+
+/** The machine of a tenant never learns when the leader has created the network. */
+function waitsForLeader({ role, networks }: SwarmState): boolean {
+  return role !== "leader" && networks.kind !== "forbidden";
 }
 
 export function planSwarm(all: readonly SwarmDesire[], observed: SwarmObserved): SwarmPlan {
@@ -183,8 +189,9 @@ function planNetwork(plan: SwarmPlan, wanted: SwarmDesire, observed: SwarmObserv
   const present = networkNamed(swarm, name);
   if (present && present.config === undefined) return takenProblem(present, "swarm");
   const hasLocal = observed.networks.some((each) => each.name === name && !each.isOfSwarm);
-  if (hasLocal && (present || swarm?.role === "leader")) return localProblem(name, name);
+  if (hasLocal && (present || (swarm && !waitsForLeader(swarm)))) return localProblem(name, name);
   if (swarm?.networks.kind === "unmanaged") return unmanagedProblem(name);
+  if (swarm?.networks.kind === "forbidden") return undefined;
   if (present?.config === config && present.isInternal === isInternal) return undefined;
   if (present?.services.length) return earlierProblem(name, `services: ${someOf(present.services)}`);
   if (swarm?.networks.kind === "silent") plan.remarks.push(`no manager answers (${swarm.networks.reason})`);

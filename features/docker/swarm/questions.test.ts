@@ -46,7 +46,7 @@ test.each([
     new FabricError("CONTROL_PROTOCOL", "read a message: another format"),
     "unmanaged",
   ],
-  ["must not be asked by this tenant", unreached("tenant"), "unmanaged"],
+  ["must not be asked by this tenant", unreached("tenant"), "forbidden"],
 ])("askManagers() tells whether to wait for a manager that %s", async (_, error, kind) => {
   expect(await ask("10.0.0.1", { n1: [error] })).toMatchObject({ kind });
 });

@@ -30,8 +30,10 @@ export const swarmQuestionLimits = {
 /** What this host knows of its Swarm's networks. */
 export type SwarmNetworks =
   | { readonly kind: "known"; readonly networks: readonly SwarmNetwork[] }
-  /** No manager runs an agent that this one can ask. */
+  /** No manager runs an agent that knows the question. */
   | { readonly kind: "unmanaged" }
+  /** This is the machine of a tenant, which asks only that tenant's machines, and none of them is a manager. */
+  | { readonly kind: "forbidden" }
   | { readonly kind: "silent"; readonly reason: string };
 
 export const leaderless = "the Swarm has no leader, or is locked";
@@ -67,15 +69,18 @@ export async function askManagers(
     managers.some(({ address }) => node.fabric?.underlay.some((ip) => ip === address)),
   );
   let reason: string | undefined;
+  let isForbidden = false;
   for (const { name } of known.length > 0 ? known : nodes.slice(0, swarmQuestionLimits.strangersMax)) {
     try {
       const networks = await askManager(fabric, name, names, managers);
       if (networks) return { kind: "known", networks };
     } catch (error) {
-      if (known.length > 0 && !neverAnswers(error)) reason = faultOf(error).summary;
+      if (isUnreached(error, "tenant")) isForbidden = true;
+      else if (known.length > 0 && !isOfEarlierRelease(error)) reason = faultOf(error).summary;
     }
   }
-  return reason === undefined ? { kind: "unmanaged" } : { kind: "silent", reason };
+  if (reason !== undefined) return { kind: "silent", reason };
+  return { kind: isForbidden ? "forbidden" : "unmanaged" };
 }
 
 /** Undefined if the node is none of these managers. */
@@ -108,10 +113,10 @@ async function askPatiently({ ask, clock }: Askable, node: string, json: string)
   }
 }
 
-/** True for a node of an earlier release, and for one that the machine of a tenant may not ask. */
-function neverAnswers(error: unknown): boolean {
-  if (isFabricError(error, "CONTROL_PROTOCOL")) return true;
-  return (
-    isFabricError(error, "CONTROL_NODE_UNREACHED") && /^(older|tenant)$/.test(`${error.details["reason"]}`)
-  );
+function isOfEarlierRelease(error: unknown): boolean {
+  return isFabricError(error, "CONTROL_PROTOCOL") || isUnreached(error, "older");
+}
+
+function isUnreached(error: unknown, reason: "older" | "tenant"): boolean {
+  return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === reason;
 }

@@ -171,6 +171,8 @@ test("a stack's tasks have their aliases, publish ports in host mode, and obey p
   update("--container-label-add=heddle.service=api", "app_api");
   await expect.poll(() => lab.problems(h1)).toEqual([]);
   await expect.poll(() => lookUp(h1, client, "api.service.consul")).toHaveLength(1);
+  update("--label-add=traefik.enable=true", "app_api");
+  await expect.poll(() => lab.problems(h1)).toMatchObject([{ code: "traefik-labels-unused" }]);
   docker("stack", "rm", "app");
   await expect.poll(() => lab.tasks(h2, "app_api")).toEqual([]);
 });

@@ -47,14 +47,16 @@ export async function readMembership(
 }
 
 const attachments = z.array(z.object({ Target: z.string() })).nullish();
+const labelsShape = z.record(z.string(), z.string()).nullish();
 const servicesShape = z.array(
   z.object({
     Spec: z.object({
       Name: z.string(),
+      Labels: labelsShape,
       Networks: attachments,
       TaskTemplate: z.object({
         Networks: attachments,
-        ContainerSpec: z.object({ Labels: z.record(z.string(), z.string()).nullish() }).nullish(),
+        ContainerSpec: z.object({ Labels: labelsShape }).nullish(),
       }),
     }),
   }),
@@ -91,14 +93,27 @@ export async function readSwarmNetworks(
   }));
 }
 
-/** On a manager: returns the services that have the label themselves, while their containers lack it. @throws DOCKER_ENGINE_* */
+export interface LabelledService {
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly containerLabels: Readonly<Record<string, string>>;
+  /** Without the network `ingress`. */
+  readonly networkIds: readonly string[];
+}
+
+/** On a manager: returns the services that have the label. @throws DOCKER_ENGINE_* */
 export async function readServicesLabelled(
   engine: SwarmEngine,
   label: string,
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<LabelledService[]> {
   const services = await read(engine, filtered("/services", { label: [label] }), servicesShape, signal);
-  return services.flatMap(({ Spec }) => (Spec.TaskTemplate.ContainerSpec?.Labels?.[label] ? [] : Spec.Name));
+  return services.map(({ Spec }) => ({
+    name: Spec.Name,
+    labels: Spec.Labels ?? {},
+    containerLabels: Spec.TaskTemplate.ContainerSpec?.Labels ?? {},
+    networkIds: (Spec.TaskTemplate.Networks ?? Spec.Networks ?? []).map(({ Target }) => Target),
+  }));
 }
 
 export interface Manager {

@@ -24,6 +24,7 @@ import {
 } from "./engine-swarm.ts";
 import type { SwarmDesire, SwarmState, SwarmStep } from "./plan.ts";
 import { type Askable, askManagers, leaderless, type SwarmNetworks } from "./questions.ts";
+import { labelProblems, watchedLabels } from "./service-labels.ts";
 
 export const swarmLimits = {
   /** Interval of the passes on a host with a network for Swarm, and on one that waits for its Swarm. */
@@ -31,8 +32,6 @@ export const swarmLimits = {
   /** Time after which a manager without the plugin is a problem. A node announces its plugins every 20 s. */
   announcementMs: 60_000,
 };
-
-const serviceLabel = "heddle.service";
 
 export interface SwarmNodeOptions extends Askable {
   readonly engine: Pick<EngineClient, "read" | "change">;
@@ -90,14 +89,14 @@ export class SwarmNode {
     const networks = await readSwarmNetworks(engine, listed, names, mayGo, signal);
     const managers = isUsed ? await readManagers(engine, signal) : [];
     const isLeader = managers.some((each) => each.isLeader && each.nodeId === membership.nodeId);
-    const mislabelled =
-      isLeader && desired.length > 0 ? await readServicesLabelled(engine, serviceLabel, signal) : [];
+    const labels = isLeader && desired.length > 0 ? watchedLabels : [];
+    const labelled = await Promise.all(labels.map((label) => readServicesLabelled(engine, label, signal)));
     const mayHaveMissedPlugin = isLeader && this.#hasEnabledPlugin;
     return reading(
       { role: isLeader ? "leader" : "manager", networks: { kind: "known", networks }, mayHaveMissedPlugin },
       [
         ...this.#managerProblems(desired.length > 0 && plugin === "enabled" ? managers : []),
-        ...labelProblems(mislabelled),
+        ...labelProblems(labelled.flat(), networks),
       ],
     );
   }
@@ -158,16 +157,4 @@ export class SwarmNode {
       },
     ];
   }
-}
-
-/** Swarm does not pass the labels of a service on to its containers. */
-function labelProblems(services: readonly string[]): Problem[] {
-  if (services.length === 0) return [];
-  return [
-    {
-      code: "configuration-ignored",
-      summary: `the label ${serviceLabel} of Swarm's services registers nothing, because their containers lack it: ${someOf(services.toSorted())}`,
-      fix: "set Heddle's labels with `docker service update --container-label-add`, or in a stack file under `labels` instead of `deploy.labels`",
-    },
-  ];
 }

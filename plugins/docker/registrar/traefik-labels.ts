@@ -5,7 +5,7 @@
  * Source: https://doc.traefik.io/traefik/reference/routing-configuration/other-providers/docker/
  */
 import { composeLabels } from "../../../registry/index.ts";
-import type { ContainerFacts } from "./facts.ts";
+import { type ContainerFacts, swarmServiceLabel } from "./facts.ts";
 
 export type RouteProtocol = "http" | "tcp" | "udp";
 
@@ -66,10 +66,10 @@ export function allServicesHave(facts: Labelled, ...some: readonly string[]): bo
   );
 }
 
-/** Returns the name that the Docker provider gives to the container's default router and service. */
+/** Returns the name that the Docker or Swarm provider gives to the container's default router and service. */
 export function defaultName({ name, labels }: Pick<ContainerFacts, "name" | "labels">): string {
   const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
-  return normalize(project && service ? `${service}-${project}` : name);
+  return normalize(project && service ? `${service}-${project}` : (labels[swarmServiceLabel] ?? name));
 }
 
 /** Traefik's function of that name. */

@@ -261,3 +261,10 @@ test.each([
   const containers = [container(enabled), container({}, { image: "traefik:v3", ...proxy })];
   expect(unroutedContainers(containers, copiesLabels)?.fix).toEqual(fix && expect.stringContaining(fix));
 });
+
+test("all tasks of a Swarm's service define the same routers, which Traefik would otherwise drop", () => {
+  const labels = { "traefik.enable": "true", ...router, "com.docker.swarm.service.name": "app_web" };
+  const [first, second] = ["app_web.1.abc", "app_web.2.def"].map((name) => plan({}, { name, labels }));
+  expect(first?.services.map(({ name }) => name)).toEqual(["app_web"]);
+  expect(first?.routing).toEqual(second?.routing);
+});

@@ -17,7 +17,7 @@ import {
   containerServiceName,
   defaultAgentLimits,
 } from "../../../registry/index.ts";
-import type { Attachment, ContainerFacts } from "./facts.ts";
+import { type Attachment, type ContainerFacts, swarmServiceLabel } from "./facts.ts";
 import type { ServiceFields } from "./fields.ts";
 import { reachFix } from "./place.ts";
 import {
@@ -80,7 +80,7 @@ export function withTraefikFields(
   const chosen = reachable.find(({ dockerNetwork }) => dockerNetwork === requested) ?? reachable[0];
   if (chosen) defaults.set("network", chosen.network);
   if (![...fields.byPort.values()].some((own) => own.has("name"))) {
-    defaults.set("name", composeName(facts.labels) ?? facts.name);
+    defaults.set("name", composeName(facts.labels) ?? facts.labels[swarmServiceLabel] ?? facts.name);
     const [key = "", port] = traefikLabels(facts).find(([each]) => portLabel.test(each)) ?? [];
     if (port) defaults.set("port", /^traefik\.udp/i.test(key) ? `${port}/udp` : port);
   }

@@ -49,6 +49,8 @@ export interface ContainersOptions {
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn" | "hiddenAt">;
   readonly onNames: () => void;
+  /** Called each time that the engine is reached. */
+  readonly onEngine: () => void;
   readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
   readonly ownDns: OwnDns;
@@ -107,7 +109,10 @@ export async function followContainers(
       publishedAt: (ip) =>
         options.published().filter((each) => each.ip === ip && (!each.hostIp || isOfHost(each.hostIp))),
     },
-    onNetwork: dns.noteNetwork,
+    onNetwork(id) {
+      dns.noteNetwork(id);
+      if (id === undefined) options.onEngine();
+    },
     onNames: options.onNames,
     onChange: options.onChange,
     async onSeveralNetworks({ name, pid, attachments }) {

@@ -58,6 +58,8 @@ export interface DockerNetworkService extends Required<TenantHooks> {
   published(): readonly PublishedPort[];
   /** As `DockerDriver.noteNames`. */
   noteNames(): void;
+  /** Call it when the engine is reached. Swarm may have failed to attach a container without a call of the driver. */
+  noteEngine(): void;
   /** Serves engines. @throws DOCKER_SOCKET_IN_USE for an explicitly configured directory */
   serve(teardown: Teardown): Promise<void>;
   component(): ComponentStatus;
@@ -117,6 +119,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     new Restarter({
       engine,
       isOwnNetwork: (id) => driver.journal.networks.get(id) !== undefined,
+      isSwarmNetwork: (name) => dataplane.view.networks.get(name)?.swarm === true,
       canAllocate,
       clock,
       log: (level, message, details) => log[level](details, `docker: ${message}`),
@@ -135,6 +138,9 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     records: driver.journal,
     published: () => driver.published(),
     noteNames: () => driver.noteNames(),
+    noteEngine() {
+      if (dataplane.view.networks.values().some(({ swarm }) => swarm)) restarter?.poll();
+    },
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());
       teardown.add("Docker plugin socket", () => pluginSocket.stop());

@@ -63,7 +63,11 @@ export const dockerDriverPart = agentPart({
       ...(options.dockerPluginDir !== undefined && { pluginDir: options.dockerPluginDir }),
     });
     return {
-      value: { records: docker.records, noteNames: () => docker.noteNames() },
+      value: {
+        records: docker.records,
+        noteNames: () => docker.noteNames(),
+        noteEngine: () => docker.noteEngine(),
+      },
       published: () => docker.published(),
       serve: () => docker.serve(teardown),
       status: () => [docker.component()],
@@ -128,6 +132,7 @@ export const registrarPart = agentPart({
         labels,
         names,
         onNames: needed.driver.noteNames,
+        onEngine: needed.driver.noteEngine,
         onChange(change) {
           if (change === "networks") dns.noteNetworks();
           changes.notify(change);

@@ -209,16 +209,19 @@ test("a host that joins later takes the tasks of a drained one", async () => {
   for (const host of lab.hosts) await expect.poll(() => lab.problems(host)).toEqual([]);
 });
 
-test("a worker has its tasks again after a crash, also if Docker starts long before the agent", async () => {
+test("a worker has its tasks and containers again after a crash, also if Docker starts long before the agent", async () => {
+  lab.run(h3, "shop", "single", "--restart=always");
   const previous = await lab.task(h3, "web");
-  const pid = lab.docker(h3, "inspect", "-f", "{{.State.Pid}}", previous);
+  const pids = lab.docker(h3, "inspect", "-f", "{{.State.Pid}}", previous, "single");
   await lab.fabric.agent(h3).killHard();
   await lab.engine(h3).killHard();
-  h3.tryRun(["kill", "-KILL", pid]);
+  h3.tryRun(["kill", "-KILL", ...pids.split("\n")]);
   await lab.engine(h3).start();
   await lab.startAgent(h3);
   await servedOnlyBy(h3);
   expect(lab.tasks(h3, "web")).not.toContain(previous);
+  await lab.until("the single container", () => lab.get(h3, "single", "web"));
+  lab.docker(h3, "rm", "-f", "single");
   await expect.poll(() => lab.problems(h3)).toEqual([]);
 });
 

@@ -11,6 +11,8 @@ export type FailureCause =
   | { readonly kind: "temporary" }
   /** A network driver did not respond, and the engine does not say which. `networkIds` are those of the container. */
   | { readonly kind: "unanswered"; readonly networkIds: readonly string[] }
+  /** Swarm did not provide one of the container's networks, and the engine does not say why. `networks` are their names. */
+  | { readonly kind: "unattached"; readonly networks: readonly string[] }
   /** Heddle refused for another reason, such as a port that is taken. */
   | { readonly kind: "refused" }
   /** It shares namespaces of other containers (`--network container:NAME`), and one of them did not run. */
@@ -45,6 +47,10 @@ const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock(?::|\/(?:Plugin|N
 /** Later engines give every plugin this host name, and name its socket only if they cannot connect (moby, pkg/plugins/client.go). */
 const noDriver = /plugin\.moby\.localhost\/(?:NetworkDriver|IpamDriver)\.\w+": (?!dial )/;
 
+/** The plugin was disabled, no manager has answered, or the network was being removed from this node (moby, `AttachNetwork` in daemon/cluster/networks.go). */
+const noAttachment =
+  /attaching to network|could not attach to network (?!.*NotFound)|networking: network \w{25} not found/i;
+
 const retriedCodes: ReadonlySet<ErrorCode> = new Set([
   "DOCKER_ENGINE_STARTING",
   // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
@@ -63,7 +69,7 @@ export function readFailedStart(inspection: unknown): FailedStart | undefined {
   if (!parsed.success) return undefined;
   const { Id: id, Name, State, HostConfig, NetworkSettings } = parsed.data;
   const networkIds = idsOf(NetworkSettings);
-  const cause = causeOf(State.Error, sharedWith(HostConfig), networkIds);
+  const cause = causeOf(State.Error, sharedWith(HostConfig), NetworkSettings);
   return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause, networkIds };
 }
 
@@ -101,11 +107,12 @@ function sharedWith({ NetworkMode, IpcMode, PidMode }: z.infer<typeof namespaces
 function causeOf(
   error: string,
   on: readonly string[],
-  networkIds: readonly string[],
+  settings: z.infer<typeof networksSchema>,
 ): FailureCause | undefined {
   const code = error.match(/\b[A-Z]+(?:_[A-Z]+)+(?=: )/g)?.find(isErrorCode);
   if (code) return { kind: isTemporary(code) || retriedCodes.has(code) ? "temporary" : "refused" };
   if (noAgent.test(error)) return { kind: "temporary" };
-  if (noDriver.test(error)) return { kind: "unanswered", networkIds };
+  if (noDriver.test(error)) return { kind: "unanswered", networkIds: idsOf(settings) };
+  if (noAttachment.test(error)) return { kind: "unattached", networks: Object.keys(settings.Networks) };
   return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
 }

@@ -8,6 +8,8 @@ const portTaken = "driver failed programming external connectivity: remote: DOCK
 const noSocket = (path: string) =>
   `legacy plugin: Post "http://plugin.moby.localhost/Plugin.Activate": dial unix ${path}: connect: connection refused`;
 const noReply = 'Post "http://plugin.moby.localhost/IpamDriver.RequestAddress": context deadline exceeded';
+const unattached =
+  "attaching to network failed, make sure your network options are correct and check manager logs: context deadline exceeded";
 
 interface Container {
   status: string;
@@ -30,6 +32,7 @@ function setUp(described: Record<string, Partial<Container>>) {
   const restarter = new Restarter({
     clock,
     isOwnNetwork: (id) => id === "shop",
+    isSwarmNetwork: (name) => name === "shop",
     canAllocate: () => node.canAllocate,
     log: () => undefined,
     engine: {
@@ -46,7 +49,7 @@ function setUp(described: Record<string, Partial<Container>>) {
             Name: `/${id}`,
             State: { Status: found.status, Error: found.error },
             HostConfig: { RestartPolicy: { Name: found.policy }, NetworkMode: found.networkMode },
-            NetworkSettings: { Networks: { any: { NetworkID: found.networkMode } } },
+            NetworkSettings: { Networks: { [found.networkMode]: { NetworkID: found.networkMode } } },
           }
         );
       },
@@ -93,6 +96,11 @@ test.each([
   ["a stopped agent on Docker 29", { error: noSocket("/run/docker/plugins/heddle.sock") }],
   ["a stopped agent behind a spec file", { error: noSocket("/run/heddle/docker.sock") }],
   ["a silent agent on Docker 29", { error: noReply }],
+  ["a disabled plugin for Swarm", { error: unattached }],
+  [
+    "a Swarm without managers",
+    { error: "Could not attach to network x: rpc error: code = DeadlineExceeded" },
+  ],
   ["an exhausted pool", { error: "remote: IPAM_POOL_EXHAUSTED: take an address" }],
 ])("it starts a container with %s", async (_, container) => {
   const { node, pass } = setUp({ web: container });
@@ -108,6 +116,8 @@ test.each([
   ["lacks another plugin", { error: 'plugin "weave" not found' }],
   ["cannot connect to another plugin", { error: noSocket("/run/docker/plugins/weave.sock") }],
   ["got no reply in another plugin's network", { error: noReply, networkMode: "weave" }],
+  ["was not attached to an overlay", { error: unattached, networkMode: "old" }],
+  ["has lost its Swarm's network", { error: "Could not attach to network x: rpc error: code = NotFound" }],
   ["lacks a volume", { error: "error while mounting volume: NFS_ERROR: no such device" }],
   ["needs a stopped container", { error: "non running container", networkMode: "container:other" }],
 ])("it leaves a container alone that %s", async (_, container) => {

@@ -6,7 +6,8 @@
  * Invariant: it starts only containers that have a restart policy and whose last start failed because of Heddle. The
  * engine's record of that failure is the only state, so it survives a restart of the agent.
  *
- * Cost: one list and one inspection per exited container, at the start and after a refused call; nothing otherwise.
+ * Cost: one list and one inspection per exited container, at the start and after a refused call, and with a network for
+ * Swarm also at the engine's start; nothing otherwise.
  */
 
 import type { Clock, Timer } from "../../../base/clock/index.ts";
@@ -36,6 +37,8 @@ export interface RestarterOptions {
   readonly engine: RestartEngine;
   /** Returns true for the id of a Docker network of this driver. */
   readonly isOwnNetwork: (id: string) => boolean;
+  /** Returns true for the name of a network with the setting `swarm`. The driver knows it only while it has containers here. */
+  readonly isSwarmNetwork: (name: string) => boolean;
   /** False while the node is fenced. */
   readonly canAllocate: () => boolean;
   readonly clock: Clock;
@@ -147,6 +150,7 @@ export class Restarter {
   }
 
   #isTemporary({ cause }: FailedStart): boolean {
+    if (cause.kind === "unattached") return cause.networks.some(this.#options.isSwarmNetwork);
     return cause.kind === "unanswered"
       ? cause.networkIds.some(this.#options.isOwnNetwork)
       : cause.kind === "temporary";

@@ -56,11 +56,18 @@ test("the network of an earlier one is replaced when its services are gone", asy
   for (const host of lab.hosts) await expect.poll(() => fixes(host)).toEqual([]);
 });
 
-test("the agents restore what `docker network prune` and `docker plugin rm` have removed", async () => {
+test("the agents restore what `docker network prune` and `docker plugin rm` have removed, and report stopped containers", async () => {
   const before = inspect("{{.Id}}");
-  lab.docker(h1, "network", "prune", "-f");
+  lab.run(h1, "shop", "stopped");
+  lab.docker(h1, "kill", "stopped");
+  await lab.until("the prune", () => lab.docker(h1, "network", "prune", "-f").includes("shop"));
   lab.docker(h2, "plugin", "rm", "-f", "heddle-swarm");
   await expect.poll(() => inspect("{{.Id}}")).toMatch(new RegExp(`^(?!${before})\\w+$`));
+  await expect.poll(() => fixes(h1)).toEqual([expect.stringContaining("`docker network connect shop")]);
+  lab.docker(h1, "network", "connect", "shop", "stopped");
+  lab.docker(h1, "start", "stopped");
+  await expect.poll(() => fixes(h1)).toEqual([]);
+  lab.docker(h1, "rm", "-f", "stopped");
   lab.createService("web", "--network=shop", "--mode=global", ...webServer);
   const near = await lab.task(h1, "web");
   const far = await lab.task(h2, "web");

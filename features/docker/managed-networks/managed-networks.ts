@@ -108,6 +108,8 @@ export class ManagedNetworks {
   #hasEngine = false;
   /** False once a list of containers has shown none of a removed network, until the next network is created. */
   #mayHaveStranded = true;
+  /** The IDs of Heddle's networks in the Swarm at the last pass. */
+  #swarmIds = "";
   #onlyWaitsForServer = false;
   /** Consecutive passes in which the engine has refused a step. */
   #failedPasses = 0;
@@ -245,7 +247,7 @@ export class ManagedNetworks {
     let plan = this.#plan(listed, [], reading, own);
     const isSettled =
       plan.create.length + plan.remove.length + plan.swarmSteps.length === 0 && !plan.waitsForSwarm;
-    if (!isSettled && reading.isRemembered) {
+    if ((!isSettled || (request.isUsed && this.#mayHaveStranded)) && reading.isRemembered) {
       reading = await swarm.read({ ...request, isFresh: true }, signal);
       plan = this.#plan(listed, [], reading, own);
     }
@@ -255,9 +257,16 @@ export class ManagedNetworks {
     await this.#remember(own, listed, plan, reading);
     // A missing network comes first, because a command that follows a prune may need it. Its event starts the next pass.
     if (plan.create.length > 0) this.#mayHaveStranded = true;
+    const inSwarm = ownInSwarm(reading, listed);
+    const swarmIds = inSwarm
+      .map(({ id }) => id)
+      .toSorted()
+      .join();
+    if (swarmIds !== this.#swarmIds) this.#mayHaveStranded = true;
+    this.#swarmIds = swarmIds;
     if (this.#mayHaveStranded && (plan.create.length === 0 || this.#failedPasses > 0)) {
       const kept = listed.filter((each) => isManaged(each) && desired.some(({ name }) => name === each.name));
-      const stranded = strandedProblems(kept, await this.#containers());
+      const stranded = strandedProblems([...kept, ...inSwarm], await this.#containers());
       plan.problems.push(...stranded);
       this.#mayHaveStranded = stranded.length + plan.create.length > 0;
     }
@@ -377,9 +386,10 @@ export class ManagedNetworks {
       const [verb, object] =
         "name" in step ? [step.kind, step.name] : [pluginVerbs[step.kind], swarmDriverName];
       const refusalsBefore = refusals.length;
-      await attempt(verb, object, "remove that cause; the agent keeps trying", () =>
-        swarm.take(step, signal),
-      );
+      // Swarm names only the ID of a task, also for a single container.
+      const fix =
+        step.kind === "remove" ? "remove that network's containers on all nodes" : "remove that cause";
+      await attempt(verb, object, `${fix}; the agent keeps trying`, () => swarm.take(step, signal));
       if (refusals.length === refusalsBefore) stepsTaken++;
       else if (step.kind === "remove" && step.isOptional) refusals.pop();
       // The further steps need the plugin.
@@ -398,4 +408,11 @@ export class ManagedNetworks {
     else if (stepsTaken > 0) this.#runner.requestIn(retryMs);
     else if (followsSwarm) this.#runner.requestIn(swarmLimits.reviewMs);
   }
+}
+
+/** Leaves out a network whose name a local one has, because the stopped containers of that one can start. */
+function ownInSwarm({ swarm }: SwarmReading, listed: readonly EngineNetwork[]) {
+  const isLocal = (name: string) => listed.some((each) => each.name === name && !each.isOfSwarm);
+  const all = swarm?.networks.kind === "known" ? swarm.networks.networks : [];
+  return all.filter(({ name, config }) => config !== undefined && !isLocal(name));
 }

@@ -8,7 +8,7 @@ import type { EngineNetwork, ListedContainer } from "../../../plugins/index.ts";
 
 /** Returns one problem per network. */
 export function strandedProblems(
-  networks: readonly EngineNetwork[],
+  networks: readonly Pick<EngineNetwork, "id" | "name">[],
   containers: readonly ListedContainer[],
 ): Problem[] {
   return networks.flatMap(({ id, name = "" }) => {

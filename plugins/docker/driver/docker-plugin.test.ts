@@ -162,6 +162,13 @@ test("a Swarm's network does not return with its next task if another owner has 
   expect(await create("demo/2")).toBeUndefined();
 });
 
+test("a Swarm's network that was created by hand is refused with the command that works", async () => {
+  const rig = await dockerRig(await dockerNode(demo));
+  const IPv4Data = [{ AddressSpace: "LocalDefault", Pool: "172.19.0.0/16", Gateway: "172.19.0.1/16" }];
+  const message = { NetworkID: "s".repeat(25), Options: {}, IPv4Data, IPv6Data: null };
+  expect((await rig.call("NetworkDriver.CreateNetwork", message))["Err"]).toContain("NAME --swarm");
+});
+
 describe("the protocol", () => {
   test("activation returns both drivers, and every method returns an object", async () => {
     const rig = await dockerRig(await dockerNode(demo));

@@ -15,6 +15,7 @@ import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import type { ListedContainer } from "../engine/listed-container.ts";
+import { isSwarmId } from "../engine/network.ts";
 import type { DockerAddresses } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import { isDrawnOwner } from "./owners.ts";
@@ -123,7 +124,7 @@ export class KeptAddresses {
       .list()
       .filter(({ id, network }) => network === pool.network && cidrContains(pool.range ?? pool.cidr, id))
       .toSorted((a, b) => Number(b.networkId === networkId) - Number(a.networkId === networkId));
-    if (networkId === undefined || isOfSwarm(networkId) || records.length === 0) return undefined;
+    if (networkId === undefined || isSwarmId(networkId) || records.length === 0) return undefined;
     if (await this.#isEngineStarting()) {
       const found = this.#listed?.find((each) => each.name === name);
       if (!found) throw engineStarting();
@@ -223,7 +224,8 @@ export class KeptAddresses {
   /** A fixed address needs no record, because Docker requests it. */
   #unrecorded({ addresses: ips, networkId }: DockerEndpoint): readonly Pick<KeptAddress, "id" | "owner">[] {
     const { journal, addresses } = this.#options;
-    if (isOfSwarm(networkId)) return [];
+    // Swarm never starts a task's container again.
+    if (isSwarmId(networkId)) return [];
     return ips.flatMap((ip) => {
       const owner = addresses.leaseAt(ip)?.owner;
       const record = journal.kept.get(ip);
@@ -291,11 +293,6 @@ export class KeptAddresses {
       for (const other of earlier) await journal.kept.delete(other.id);
     }
   }
-}
-
-/** Swarm never starts a task's container again, so its networks keep no addresses. Its IDs have 25 characters, and Docker's 64. */
-function isOfSwarm(networkId: string): boolean {
-  return networkId.length === 25;
 }
 
 function recordAmong(records: readonly KeptAddress[], container: ListedContainer): KeptAddress | undefined {

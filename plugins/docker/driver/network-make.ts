@@ -18,6 +18,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { shellLine } from "../../../host/index.ts";
 import { isLeftOver, markOf } from "../../endpoint/network-mark.ts";
+import { isSwarmId } from "../engine/network.ts";
 import {
   allowsMasquerade,
   type BridgeOptions,
@@ -134,9 +135,13 @@ function poolOf(journal: DockerJournal, id: string, data: IpamData): DockerPool 
           .toSorted((a, b) => b.createdAtMs - a.createdAtMs)[0]
       : undefined;
   if (found) return found;
+  // Swarm refuses the IPAM driver, which is a legacy plugin.
+  const fix = isSwarmId(id)
+    ? "use `heddle network create NAME --swarm`, and an external network in stacks"
+    : "add --ipam-driver heddle";
   throw invalid(
     id,
-    `its subnet ${cidr} comes from another IPAM driver, so addresses could be assigned twice; add --ipam-driver heddle`,
+    `its subnet ${cidr} comes from another IPAM driver, so addresses could be assigned twice; ${fix}`,
   );
 }
 

@@ -12,6 +12,11 @@ import {
 /** The name under which Swarm knows Heddle's driver (driver/swarm-plugin.ts). Released. */
 export const swarmDriverName = "heddle-swarm:latest";
 
+/** Swarm's IDs have 25 characters, and Docker's 64. */
+export function isSwarmId(networkId: string): boolean {
+  return networkId.length === 25;
+}
+
 export interface EngineNetwork {
   readonly id: string;
   readonly name?: string;

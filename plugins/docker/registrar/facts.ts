@@ -302,7 +302,7 @@ function publishedPort(
 }
 
 /** A task's inspection has no aliases. In a stack, the service `STACK_web` also has the alias `web`. */
-function swarmNames(labels: Readonly<Record<string, string>>): string[] {
+export function swarmNames(labels: Readonly<Record<string, string>>): string[] {
   const service = labels[swarmServiceLabel] ?? "";
   const prefix = `${labels["com.docker.stack.namespace"] ?? ""}_`;
   return service.startsWith(prefix) ? [service, service.slice(prefix.length)] : [service];

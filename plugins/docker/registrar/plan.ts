@@ -35,7 +35,7 @@ import {
   withinTenant,
 } from "./container-tenant.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
-import { portOf } from "./facts.ts";
+import { portOf, swarmNames } from "./facts.ts";
 import { type Fields, isIgnored, readFields, type ServiceFields } from "./fields.ts";
 import { assertHasNetwork, inSharedNetwork, outerPort, type Place, placeOf, showPort } from "./place.ts";
 import { assertRoutable, planRoute, runningCheck, unenabledProblems, withTraefikFields } from "./traefik.ts";
@@ -67,6 +67,8 @@ export interface Registration {
   readonly kind: "service" | "name";
   readonly digest: string;
   readonly definition: ServiceDefinition;
+  /** A name that all tasks of a Swarm's service share. It leads only to those that accept requests, as in Docker's resolver. */
+  readonly isOfSwarmService?: true;
   /** Id of the check that follows the container's HEALTHCHECK. */
   readonly healthCheck?: string;
   /** The container has not asked for a service, so the output of its HEALTHCHECK stays on the node. */
@@ -297,20 +299,25 @@ function planService(
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {
   const project = facts.labels[composeLabels.project]?.slice(0, containerNameCharsMax);
+  const shared = swarmNames(facts.labels).map((name) => name.toLowerCase());
+  const isReady = (facts.health?.status ?? "healthy") === "healthy";
   return facts.attachments.flatMap(({ network, addresses, names, addedName }) =>
-    names.flatMap((name) =>
-      addresses.map((address) =>
-        seal(facts, options, "name", {
-          id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
-          name: containerServiceName(name, network),
-          kind: containerNameKind,
-          ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
-          ...(name === addedName && { tags: [addedNameTag] }),
-          ...(project && { meta: { [projectMeta]: project } }),
-          address,
-        }),
+    names
+      .filter((name) => isReady || !shared.includes(name))
+      .flatMap((name) =>
+        addresses.map((address) => ({
+          ...seal(facts, options, "name", {
+            id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
+            name: containerServiceName(name, network),
+            kind: containerNameKind,
+            ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
+            ...(name === addedName && { tags: [addedNameTag] }),
+            ...(project && { meta: { [projectMeta]: project } }),
+            address,
+          }),
+          ...(shared.includes(name) && { isOfSwarmService: true }),
+        })),
       ),
-    ),
   );
 }
 

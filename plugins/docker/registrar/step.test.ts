@@ -97,6 +97,19 @@ describe("a container", () => {
     expect(agent.take(inspected("a", undefined)).state.containers.size).toBe(0);
   });
 
+  test("of a Swarm has its service's name only from its first passed check to its stop signal", () => {
+    const task = (status: "starting" | "healthy") =>
+      web("a", {
+        labels: { "com.docker.swarm.service.name": "API" },
+        attachments: [{ network: "shop", addresses: [parseIp("10.1.0.5")], names: ["a", "api"] }],
+        health: { status, output: "" },
+      });
+    const agent = new Agent().take(inspected("a", task("starting")));
+    expect(agent.ids).toEqual([name]);
+    expect(agent.take(inspected("a", task("healthy"))).ids).toEqual([name, "container:a:10.1.0.5:api"]);
+    expect(agent.take(happened("a", "kill", 2000, 15)).ids).toEqual([name]);
+  });
+
   test("keeps its services at a signal that does not stop it", () => {
     const agent = new Agent().take(inspected("a", web("a")), happened("a", "kill", 2000, 1));
     expect(agent.ids).toContain(service);

@@ -3,7 +3,7 @@
  *
  * Services and names have different lifetimes. A container's services are withdrawn when Docker begins to stop
  * it (a stop signal, a pause), because they accept requests. Its names stay until it has ended, because they
- * only locate it.
+ * only locate it. The names of a Swarm's service count as services.
  *
  * Events contain their time and inspections the container's start, both by the engine's clock. An event older
  * than the start belongs to a previous run and is ignored. So events may be repeated, replayed after a
@@ -273,7 +273,10 @@ class Draft {
     if (facts.isCutOff) return { registrations: [], problems: [cutOff] };
     const plan = planContainer(facts, this.#options);
     if (!facts.paused && stoppingMs < facts.startedMs) return plan;
-    return { ...plan, registrations: plan.registrations.filter(({ kind }) => kind === "name") };
+    const staying = plan.registrations.filter(
+      ({ kind, isOfSwarmService }) => kind === "name" && !isOfSwarmService,
+    );
+    return { ...plan, registrations: staying };
   }
 
   #reportHealth(id: string): void {

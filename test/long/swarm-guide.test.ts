@@ -23,8 +23,9 @@ async function follow({ command, output, repeats }: Step): Promise<void> {
       env,
       timeoutMs: 200_000,
     });
-    expect(ended.status, ended.stdout + ended.stderr).toBe(0);
-    if (output.length > 0) expect(showsOutput(output, ended.stdout + ended.stderr), ended.stdout).toBe(true);
+    const printed = ended.stdout + ended.stderr;
+    expect(ended.status, printed).toBe(0);
+    if (output.length > 0) expect(showsOutput(output, printed), printed).toBe(true);
     return true;
   };
   await (repeats ? waitFor(command, attempt) : attempt());

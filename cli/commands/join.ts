@@ -32,6 +32,7 @@ import {
   awaitsRecovery,
   isConnected,
   type Machine,
+  otherDatacenter,
   otherFabric,
   planJoin,
 } from "../setup/plan.ts";
@@ -67,8 +68,11 @@ export async function join(
   // An agent without a journal takes the host name, whatever its certificate says.
   const needsName = (!machine.hasJournal || options.node !== undefined) && node !== hostName();
   const fastPath = await chooseFastPath("join", machine, options.fastPath);
-  const settingsFor = (server: string) =>
+  // The name must stay if the operator or the host's Consul has chosen it. The status then reports the difference.
+  const takesDatacenter = !settings.isOperators("datacenter") && consul.settings["datacenter"] === undefined;
+  const settingsFor = (server: string, latest = status) =>
     settings.with("join", {
+      datacenter: takesDatacenter ? otherDatacenter(latest) : undefined,
       server: configured.includes(server) ? undefined : server,
       node: needsName ? node : undefined,
       advertise,
@@ -118,6 +122,9 @@ export async function join(
       },
       // A node with an earlier certificate may be revoked, which no wait cures.
       connectMs: () => (certified ? 0 : retry.leftMs),
+      // A new node learns the name of the datacenter only in its first session.
+      amended: (ready) =>
+        takesDatacenter && otherDatacenter(ready) ? settingsFor(server, ready) : undefined,
       async conclude(ready) {
         const ranges = poolsIn(ready);
         const rows = ranges.map(({ value, purpose }) => [value, purpose]);

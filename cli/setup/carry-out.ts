@@ -45,6 +45,8 @@ export interface Setup {
   readonly apply: Partial<Record<Change["kind"], () => Promise<void> | void>>;
   /** Returns the time that the agent may take to reach its server, if that is longer than usual. */
   connectMs?(): number;
+  /** Returns the settings to restart with, if the node has learned from its server that the desired ones do not fit. */
+  amended?(status: ProcessStatus): Settings | undefined;
   /** Returns the fields and the text of the result, when the node is connected. */
   conclude(status: ProcessStatus): Promise<{ readonly fields: object; readonly text: string }>;
 }
@@ -78,11 +80,15 @@ export async function carryOut(own: Setup, options: SetupOptions): Promise<void>
     if (change.kind !== "docker-restart" || !leftStep) await make(change, setup);
   }
   const hasRestartedDocker = !leftStep && changes.some(({ kind }) => kind === "docker-restart");
-  const status = await whenReady(
-    machine,
-    Math.max(connectMaxMs, setup.connectMs?.() ?? 0),
-    hasRestartedDocker,
-  );
+  const ready = () =>
+    whenReady(machine, Math.max(connectMaxMs, setup.connectMs?.() ?? 0), hasRestartedDocker);
+  let status = await ready();
+  const amended = setup.amended?.(status);
+  if (amended) {
+    writePrivate(amended.path, amended.text);
+    systemctl(["restart"], unitOfCommand.join);
+    status = await ready();
+  }
   const { fields, text } = await setup.conclude(status);
   const doctor = await examine(machine);
   const result = { ...plan, notes: notesNow(), node: status.node, ...fields, doctor };

@@ -253,6 +253,12 @@ export function isConnected(status: ProcessStatus | undefined): boolean {
   return status?.components.some(({ name, state }) => name === "server" && state === "ok") ?? false;
 }
 
+/** Returns the datacenter of the agent's server, if the agent has another one. */
+export function otherDatacenter(status: ProcessStatus | undefined): string | undefined {
+  const name = status?.components.find(({ name }) => name === "datacenter")?.details?.["ofServer"];
+  return typeof name === "string" ? name : undefined;
+}
+
 /** True if the server admits no node before `heddle recover finish`. */
 export function awaitsRecovery(status: ProcessStatus | undefined): boolean {
   const server = status?.components.find(({ name }) => name === "server");

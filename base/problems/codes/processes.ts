@@ -38,6 +38,8 @@ export const processProblems = {
   "process-ended": {},
   /** The name of the datacenter cannot be part of a DNS name. */
   "datacenter-invalid": { isForDoctor: true },
+  /** A node has another name for the datacenter than its server. */
+  "datacenter-differs": {},
   /** The process runs, but does not answer `heddle doctor`. */
   "process-silent": {},
   /** A row of the process has been `starting` for 8 s. */

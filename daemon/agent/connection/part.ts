@@ -26,6 +26,7 @@ import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import { agentIdentity } from "./agent-identity.ts";
+import { datacenterRows } from "./datacenter-row.ts";
 import { EphemeralReturn } from "./ephemeral-return.ts";
 import { Failover } from "./failover.ts";
 import type { ConnectionHooks, JoinProof } from "./hooks.ts";
@@ -189,6 +190,7 @@ export const connectionPart = agentPart({
       status: () => [
         serverComponent(client, returning?.refusal ?? joinProof?.refusalOf(client.state.address)),
         ...watchersRows(client),
+        ...datacenterRows(options.datacenter, client.state.welcome?.datacenter),
       ],
       metrics: () => connectionMetrics({ client, trust, clock }),
     };

@@ -258,6 +258,7 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "process-defect": nothing,
   "process-ended": nothing,
   "datacenter-invalid": nothing,
+  "datacenter-differs": nothing,
   "process-silent": nothing,
   "part-starting": nothing,
   "part-unreadable": nothing,

@@ -161,7 +161,7 @@ export const httpPart = agentPart({
           http: addressFor(http),
           ...(https && { https: { ...https, listen: addressFor(https.listen) } }),
         },
-        { names: names().names, sockets: files, fabric, further },
+        { names: names().names, sockets: files, mayBeKept: true, fabric, further },
         own,
       );
       return further;

@@ -74,6 +74,8 @@ export interface ListenAs {
   readonly names: readonly string[];
   /** File names in `runDir`. */
   readonly sockets: readonly string[];
+  /** True if systemd may keep the socket of `http` across a restart. */
+  readonly mayBeKept?: boolean;
   readonly fabric: FabricIssuer | undefined;
   readonly further?: FurtherListener | undefined;
 }
@@ -94,7 +96,7 @@ export interface FurtherListener {
 export async function listenHttp(
   { tcp: handle, socket: own, times, onLimited }: ApiHandlers,
   options: ListenOptions,
-  { names, sockets, fabric, further }: ListenAs,
+  { names, sockets, mayBeKept: keepsMain = false, fabric, further }: ListenAs,
   teardown: Teardown,
 ): Promise<void> {
   const { http, https, httpHosts, runDir, insecure, log } = options;
@@ -138,7 +140,7 @@ export async function listenHttp(
     });
   // Linux does not let 0.0.0.0:8500 listen beside 127.0.0.1:8500.
   const main = further && covers(further.address, http) ? further.address : http;
-  await listen(main, () => openPlain(main, hasAgent));
+  await listen(main, () => openPlain(main, keepsMain));
   if (further && main === http) {
     const listener = await further.keepOpening(() => openPlain(further.address, false));
     teardown.add("plain HTTP", () => listener.close());

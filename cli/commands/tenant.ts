@@ -88,6 +88,8 @@ Add this to each Compose file. Begin each project's name with ${name}-, so that 
       name: ${name}
       external: true
 
+With Swarm, leave out the first of these lines, and begin the stack's name with ${name}-.
+
 With podman, container names are unique per host, so begin them with ${name}-, and give the short name as an alias.
 
   podman run --network ${name} --name ${name}-db --network-alias db IMAGE

@@ -101,7 +101,7 @@ export function remainingSteps(
   const waiting = missing.length > 0 ? ` No report has come yet from ${someOf(missing, namedMax)}.` : "";
   const isEmpty = nodes.length + missing.length === 0;
   return [
-    `Nodes that know the address ${server} report their addresses by themselves. On every other node, run as root:\n\n     heddle join ${word}\n`,
+    `Nodes that know the address ${server} report their addresses by themselves. On every other node, run as root:\n\n     heddle join ${word}\n\n   This token makes an ephemeral node an ordinary one. On such a node, put the token of its template before the @.\n`,
     `Run \`heddle recover status\` here until all running nodes have reported.${waiting}`,
     "Run `heddle node revoke NAME` again for each node that you have revoked since the backup.",
     isEmpty

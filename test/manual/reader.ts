@@ -3,41 +3,16 @@
  * ask of their reader: Heddle's packages in the home folder, SSH access to the other machines, and Docker if required.
  * The lab's router stands in for the Internet of a page that names `api.example.org`.
  */
-import { copyFileSync, mkdtempSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
-import { inject } from "vitest";
-import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { CacheEntry } from "../lab/cache.ts";
-import { waitFor } from "../lab/command.ts";
-import { debianPackage } from "../lab/debian-package.ts";
-import { manualDebian } from "../lab/debian-root.ts";
 import { DistantLab } from "../lab/distant-lab.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames } from "../lab/outside-names.ts";
-import { etcdPackage } from "../lab/packaged-etcd.ts";
-import { PackagedHost } from "../lab/packaged-hosts.ts";
+import type { PackagedHost } from "../lab/packaged-hosts.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { pasted, type Step, showsOutput, stepsOf } from "./page.ts";
-
-/** Stands in for the image `busybox` of Docker Hub. */
-const startDocker = `
-mkdir -p /srv/image/bin /srv/image/tmp
-dpkg-deb --extract /var/cache/apt/archives/busybox_*.deb /srv/busybox
-cp /srv/busybox/usr/bin/busybox /srv/image/bin
-cp --parents $(ldd /srv/image/bin/busybox | grep -o '/[^ ]*') /srv/image
-chroot /srv/image /bin/busybox --install -s /bin
-systemctl enable --now docker
-tar -C /srv/image -c . | docker import - busybox`;
-
-/** Each command has a shell of its own, which continues with the exported variables, folder and umask of the previous one. */
-const shell = `
-exec 2>&1
-export HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive
-cd
-[ ! -e /run/shell-state ] || . /run/shell-state
-trap '{ export -p; umask -p; echo "cd $PWD"; } >/run/shell-state' EXIT
-set -eo pipefail
-eval "$0"`;
+import { ManualMachines, startDocker } from "./machines.ts";
+import { type Step, stepsOf } from "./page.ts";
 
 /**
  * Runs between two pages or sections, for what a page cannot show. `machine` returns a machine by its name, and `reboot`
@@ -56,15 +31,9 @@ export interface InterruptedPage {
   readonly adapt?: (text: string) => string;
 }
 
-/** `heddle token create` puts the secret into its advice only on a terminal. */
-const onTerminal = 'script --quiet --return --command "$0" /dev/null';
-
-const commandMaxMs = 200_000;
-
 export class Reader {
   readonly #sites: Readonly<Record<string, number>> | undefined;
   readonly #docker: Readonly<Record<string, CacheEntry>>;
-  #etcdPackage: string | undefined;
 
   /**
    * @param sites the site of each machine in a `DistantLab`. Without it, the hosts have 10.77.1.10, 10.77.1.11 and so on.
@@ -86,69 +55,33 @@ export class Reader {
     const course = [paths].flat().flatMap(courseOf);
     const steps = course.filter((step) => typeof step !== "function");
     const lab = this.#sites ? new DistantLab() : new Lab();
-    const machines = new Map<string, PackagedHost>();
-    const off = new Set<PackagedHost>();
-    const outputs: string[] = [];
+    const machines = new ManualMachines(lab);
     const reboot = async (machine: PackagedHost) => {
-      off.add(machine);
-      await machine.shutDown();
-      lab.resetNetwork(machine.host);
-      await machine.boot();
-      off.delete(machine);
+      await machines.shutDown(machine);
+      await machines.powerOn(machine);
     };
     try {
-      for (const name of new Set(steps.map(({ host }) => host).toSorted()))
-        machines.set(name, new PackagedHost(lab.addHost(name, this.#sites?.[name] ?? 1), manualDebian));
+      const names = new Set(steps.map(({ host }) => host).toSorted());
+      const hosts = [...names].map((name) => lab.addHost(name, this.#sites?.[name] ?? 1));
       if (steps.some(({ command }) => command.includes("api.example.org"))) await OutsideNames.start(lab);
-      await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
-      allowSsh([...machines.values()]);
-      for (const machine of machines.values()) {
+      const all = await Promise.all(hosts.map((host) => machines.add(host, this.#docker[host.name])));
+      allowSsh(all);
+      for (const machine of all) {
         const own = steps.filter(({ host }) => host === machine.host.name);
         if (own.some(({ command }) => /^docker[ -]/.test(command))) machine.sh(startDocker);
         setup(machine);
       }
-      for (const step of course) {
-        if (typeof step === "function") {
-          await step((name) => machines.get(name) as PackagedHost, reboot);
-          continue;
-        }
-        const machine = machines.get(step.host) as PackagedHost;
-        if (off.delete(machine)) {
-          lab.resetNetwork(machine.host);
-          await machine.boot();
-        }
-        if (step.command === "systemctl poweroff") {
-          // The other hosts get no farewell, as in a real loss.
-          lab.cable(machine.host, false);
-          await machine.cutPower();
-          off.add(machine);
-        } else outputs.push(await perform(machine, { ...step, command: pasted(step.command, outputs) }));
-      }
+      for (const step of course)
+        await (typeof step === "function"
+          ? step((name) => machines.get(name), reboot)
+          : machines.perform(step));
     } catch (error) {
-      for (const [name, machine] of machines) if (!off.has(machine)) printJournal(name, machine);
+      machines.printJournals();
       throw error;
     } finally {
-      for (const machine of machines.values()) await machine.dispose();
-      await lab.dispose();
+      await machines.dispose();
     }
   }
-
-  async #prepare(machine: PackagedHost): Promise<void> {
-    // The machine's files are on an overlay already, and it has no name server.
-    machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
-    const docker = this.#docker[machine.host.name];
-    if (docker) machine.installDocker(docker);
-    machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
-    const [, file] = await Promise.all([machine.boot(), debianPackage()]);
-    this.#etcdPackage ??= etcdPackage(buildEtcdDebian, mkdtempSync(join(inject("runFolder"), "etcd-")));
-    for (const each of [file, this.#etcdPackage])
-      copyFileSync(each, join(machine.root, "root", basename(each)));
-  }
-}
-
-function printJournal(name: string, machine: PackagedHost): void {
-  const { stdout } = machine.tryRun(["journalctl", "--unit=heddle*", "--lines=40", "--no-pager"]);
-  process.stderr.write(`The journal of ${name}:\n${stdout}\n`);
 }
 
 function courseOf(page: string | InterruptedPage | Interlude): readonly (Step | Interlude)[] {
@@ -179,19 +112,4 @@ function allowSsh(machines: readonly PackagedHost[]): void {
     machine.write("root/.ssh/config", "StrictHostKeyChecking accept-new\n");
     machine.sh("chmod -R go= /root/.ssh; systemctl start ssh");
   }
-}
-
-/** Returns the output. */
-async function perform(machine: PackagedHost, step: Step): Promise<string> {
-  const script = /^heddle token create[^|>]*$/.test(step.command) ? onTerminal : shell;
-  const attempt = () => {
-    const { status, stdout } = machine.tryRun(["bash", "-c", script, step.command], {
-      timeoutMs: commandMaxMs,
-    });
-    const isShown = step.output.length === 0 || showsOutput(step.output, stdout);
-    if (isShown && (status !== 0) === step.fails) return { stdout: stdout.replaceAll("\r", "") };
-    const shown = step.output.join("\n");
-    throw new Error(`${step.host}: ${step.command}\nstatus ${status}:\n${stdout}the page shows:\n${shown}`);
-  };
-  return (step.repeats ? await waitFor("the output of the page", attempt, commandMaxMs) : attempt()).stdout;
 }

@@ -243,7 +243,8 @@ async function rebootAll(): Promise<void> {
   expectTenantsApart();
   expect(machine("host3").sh("heddle kv get physics/app/color")).toBe("blue");
   expect(machine("host3").sh("heddle node ls")).toMatch(/^spot1 +yes \(ephemeral\)/m);
-  await endStep("after the reboot");
+  // The return to the preferred gateway ends the open connections.
+  await endStep("after the reboot", (client) => Number(client.includes("-queries")));
 }
 
 test("a site moves from Consul and an overlay, adds a provider and tenants, and survives a loss and a reboot", async () => {

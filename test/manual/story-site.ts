@@ -26,7 +26,12 @@ class HomeLab extends DistantLab {
 
   constructor() {
     super({ roundTripMs: 40 });
-    this.db.run(["sh", "-ec", `ip link add lan up type bridge; ip address add ${database}/24 dev lan`]);
+    // Without its own MAC address, a bridge takes the lowest of its ports, so a reboot would outdate the hosts' ARP entries.
+    this.db.run([
+      "sh",
+      "-ec",
+      `ip link add lan address 02:05:00:00:00:64 up type bridge; ip address add ${database}/24 dev lan`,
+    ]);
   }
 
   override addHost(name: string, site: number): Host {

@@ -74,7 +74,9 @@ export async function readSwarmNetworks(
   signal?: AbortSignal,
 ): Promise<SwarmNetwork[]> {
   const found = listed.filter(({ name = "", isOfSwarm }) => isOfSwarm && names.includes(name));
-  const isOwn = ({ driver }: EngineNetwork) => driver === swarmDriverName;
+  // Docker lists no driver until the leader has allocated the network (`BasicNetworkFromGRPC` in moby's daemon/cluster/convert).
+  const isOwn = ({ driver, configFrom = "" }: EngineNetwork) =>
+    driver === "" ? configFrom.startsWith("heddle-config-") : driver === swarmDriverName;
   const needsServices = found.some((each) => isOwn(each) && withServices(each));
   const services = needsServices ? await read(engine, "/services", servicesShape, signal) : [];
   return found.map((network) => ({

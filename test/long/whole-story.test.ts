@@ -154,9 +154,7 @@ async function addTenants(): Promise<void> {
     await site.follow(
       section("guides/tenants.md", "Add a tenant", { physics: tenant, " --docker\n": " --swarm\n" }),
     );
-  // Notes follow the output that the page shows.
-  const route = { "--via s1 s2": "--via host1 host2", "10.0.5.2.\n": "10.0.5.2.\n#> …\n" };
-  await site.follow(section("guides/routes.md", "Add a route", route));
+  await site.follow(section("guides/routes.md", "Add a route", { "--via s1 s2": "--via host1 host2" }));
   for (const tenant of tenants) {
     machine("host1").write(`root/${tenant}.yml`, stackOf(tenant));
     await site.run("host1", `docker stack deploy --resolve-image never -c ${tenant}.yml ${tenant}`);

@@ -75,8 +75,8 @@ export async function readSwarmNetworks(
 ): Promise<SwarmNetwork[]> {
   const found = listed.filter(({ name = "", isOfSwarm }) => isOfSwarm && names.includes(name));
   // Docker lists no driver until the leader has allocated the network (`BasicNetworkFromGRPC` in moby's daemon/cluster/convert).
-  const isOwn = ({ driver, configFrom = "" }: EngineNetwork) =>
-    driver === "" ? configFrom.startsWith("heddle-config-") : driver === swarmDriverName;
+  const isOwn = ({ driver, name, configFrom = "" }: EngineNetwork) =>
+    driver === "" ? configFrom.split(".")[0] === `heddle-config-${name}` : driver === swarmDriverName;
   const needsServices = found.some((each) => isOwn(each) && withServices(each));
   const services = needsServices ? await read(engine, "/services", servicesShape, signal) : [];
   return found.map((network) => ({

@@ -8,6 +8,8 @@ const engine: SwarmEngine = { read: () => Promise.reject(new Error("the test nee
 
 test.each([
   { driver: "", configFrom: config, found: config },
+  { driver: "", configFrom: `${config}.17`, found: `${config}.17` },
+  { driver: "", configFrom: `${config}-old`, found: undefined },
   { driver: "", configFrom: "lan-config", found: undefined },
   { driver: "", configFrom: undefined, found: undefined },
   { driver: "macvlan", configFrom: config, found: undefined },

@@ -92,9 +92,14 @@ export class RoutedSite {
   readonly cluster: TestCluster;
   readonly db: Host;
 
-  static async open(agentOptions: readonly string[] = []): Promise<RoutedSite> {
+  static async open(agentOptions: readonly string[] = [], relay?: string): Promise<RoutedSite> {
     const hosts = { near: 1, s1: 1, s2: 1, far: 2 };
-    return new RoutedSite(await TestCluster.open({ hosts, agent: () => [...agentOptions, "--no-docker"] }));
+    const agent = ({ name }: Host) => [
+      ...agentOptions,
+      "--no-docker",
+      ...(name === relay ? ["--relay"] : []),
+    ];
+    return new RoutedSite(await TestCluster.open({ hosts, agent }));
   }
 
   private constructor(cluster: TestCluster) {

@@ -41,6 +41,15 @@ test("only the operator's word accepts the default route, and no other change of
   expect(exits.wayTo(range)?.problem).toBeUndefined();
 });
 
+test("the restore of an older record accepts nothing, and the next word of the operator does", () => {
+  const exits = new Exits([]);
+  exits.follow([{ ...route, waysAcceptedAtMs: 5 }], found(false));
+  exits.follow([route], found(true));
+  expect(exits.wayTo(range)).toMatchObject(lostRoute);
+  exits.follow([{ ...route, waysAcceptedAtMs: 2 }], found(true));
+  expect(exits.wayTo(range)?.problem).toBeUndefined();
+});
+
 test("a gateway fails with the link to a part of its range, and returns with it", () => {
   const exits = new Exits([]);
   exits.follow([route], found(true, "eth1", "eth2"));

@@ -36,9 +36,11 @@ export class Exits {
   follow(routes: readonly RouteRecord[], found: ReadonlyMap<Cidr, Way>): void {
     const ways = new Map<Cidr, Way>();
     this.#specific = routes.map(({ range, waysAcceptedAtMs }) => {
-      const known = this.#specific.find(
-        (each) => each.range === range && each.waysAcceptedAtMs === waysAcceptedAtMs,
-      ) ?? { range, waysAcceptedAtMs, hadRoute: false, partLinks: [] };
+      // An earlier time comes from a restored backup, and accepts nothing.
+      const { hadRoute = false, partLinks: links = [] } =
+        this.#specific.find((each) => each.range === range && each.waysAcceptedAtMs >= waysAcceptedAtMs) ??
+        {};
+      const known = { range, waysAcceptedAtMs, hadRoute, partLinks: links };
       const way = found.get(range);
       if (way) ways.set(range, judged(way, known));
       if (!way || way.problem !== undefined) return known;

@@ -89,3 +89,9 @@ test("one impaired answer ends no connection", () => {
   impaired.clear();
   expect(run(10, "s1", "s2")).toBe("s1");
 });
+
+test("a restarted node does not leave its gateway for a preferred one that is impaired", () => {
+  const { run, impaired } = choiceOf(["s1", "s2"], "s2");
+  impaired.add("s1");
+  for (let round = 0; round < 10; round++) expect(run(1, "s1", "s2")).toBe("s2");
+});

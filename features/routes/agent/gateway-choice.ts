@@ -56,6 +56,11 @@ export class GatewayChoice {
     return health !== undefined && works(health);
   }
 
+  /** True if its last answer was also sound. */
+  get isSound(): boolean {
+    return this.isConfirmed && this.#gateways.get(this.#chosen ?? "")?.impairedAnswers === 0;
+  }
+
   /** Replaces the gateways. Those that remain keep their state. */
   follow(names: readonly string[]): void {
     const fresh = (): Health => ({
@@ -90,7 +95,8 @@ export class GatewayChoice {
     const isKept = current !== undefined && !isSilent(current) && !isPassedOver(current);
     for (const [name, health] of this.#gateways) {
       if (isKept && health === current) return;
-      if (!works(health) || isPassedOver(health) || (isKept && health.owedRounds > 0)) continue;
+      const isWorthChange = !isKept || (health.owedRounds === 0 && health.impairedAnswers === 0);
+      if (!works(health) || isPassedOver(health) || !isWorthChange) continue;
       this.#chosen = name;
       return;
     }

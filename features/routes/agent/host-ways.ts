@@ -44,10 +44,19 @@ export interface ExitGuard {
   readonly links: readonly string[];
 }
 
+/** The host's Linux bridges, except Heddle's. */
+export interface HostBridges {
+  /** The names of those with a port to a LAN. */
+  readonly toLans: readonly string[];
+  /** The subnets of the others, which have only containers or virtual machines. */
+  readonly guestSubnets: readonly Cidr[];
+}
+
 export interface HostWays {
   readonly addresses: ReadonlySet<Ip>;
   /** The subnets of the links that are not Heddle's. */
   readonly subnets: readonly Cidr[];
+  readonly bridges: HostBridges;
   readonly ways: ReadonlyMap<Cidr, Way>;
 }
 
@@ -67,11 +76,16 @@ export async function readHostWays(kernel: WayKernel, ranges: readonly Cidr[]): 
   const ways = new Map<Cidr, Way>();
   const outer = outerLinks([...links.values()], addresses);
   for (const range of ranges) ways.set(range, await wayTo(kernel, range, routes, links, outer));
+  const subnetsOf = (isWanted: (linkIndex: number) => boolean) =>
+    addresses.filter(({ linkIndex }) => isWanted(linkIndex)).map(({ ip, prefix }) => cidrFromIp(ip, prefix));
+  const isBridge = (index: number) => links.get(index)?.detail.kind === "bridge";
   return {
     addresses: new Set(addresses.map(({ ip }) => ip)),
-    subnets: addresses
-      .filter(({ linkIndex }) => links.has(linkIndex))
-      .map(({ ip, prefix }) => cidrFromIp(ip, prefix)),
+    subnets: subnetsOf((index) => links.has(index)),
+    bridges: {
+      toLans: [...outer.values()].flatMap(({ index, name }) => (isBridge(index) ? name : [])).toSorted(),
+      guestSubnets: subnetsOf((index) => isBridge(index) && !outer.has(index)),
+    },
     ways,
   };
 }

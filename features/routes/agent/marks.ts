@@ -16,5 +16,5 @@ export function probeSequence(range: Cidr): number {
   return hash("sha256", `route ${range}`, "buffer").readUInt32BE() >>> 1;
 }
 
-/** A gateway whose firewall blocks the range adds this to the number that it acknowledges. */
+/** A gateway whose firewall blocks the range adds this to the number that it acknowledges. So does a relay that uses another gateway. */
 export const blockedOffset = 1;

@@ -96,7 +96,12 @@ export class NodeRoutes {
   /** The networks in which a container starts before the view has its block. */
   readonly #expected = new Set<string>();
   #involvements: readonly Involvement[] = [];
-  #host: HostWays = { addresses: new Set(), subnets: [], ways: new Map() };
+  #host: HostWays = {
+    addresses: new Set(),
+    subnets: [],
+    bridges: { toLans: [], guestSubnets: [] },
+    ways: new Map(),
+  };
   #servers: readonly Ip[] = [];
   #nameServers: readonly Ip[] = [];
   #blocked: readonly Cidr[] = [];
@@ -350,7 +355,8 @@ export class NodeRoutes {
       uncaptured: captured.length > 0 ? uncapturedRanges(needs).filter(isInRange) : [],
       isOneSite: this.#isMember && !wireguard.spansNetworks,
       blocked: this.#blocked,
-      guardOf: (range) => this.#exits.wayTo(range)?.guard,
+      host: this.#host,
+      wayTo: (range) => this.#exits.wayTo(range),
       gatewayOf: (involvement) => this.#gatewayOf(involvement),
     });
     if (isDeepStrictEqual(routing, this.#desired?.routing)) return false;
@@ -383,16 +389,18 @@ export class NodeRoutes {
     const { history, sinceMs } = path.wireguard;
     if (history.length === 0 && clock.wallMs() - sinceMs < routeLimits.firstHandshakeMs) return false;
     const used = this.#usedNetworks();
-    const networks = this.#involvements.find(({ route }) => route.range === range)?.networks ?? [];
-    return networks.some((network) => used.has(network.name) && backendOf(network)?.encrypts);
+    const { networks = [], isRelay } = this.#involvements.find(({ route }) => route.range === range) ?? {};
+    return networks.some((network) => (isRelay || used.has(network.name)) && backendOf(network)?.encrypts);
   }
 
   /** A gateway without an exit uses only another that answers, so two of them never send a packet in a circle. */
-  #gatewayOf({ route: { range }, gateways }: Involvement): string | undefined {
+  #gatewayOf({ route: { range }, gateways, isRelay }: Involvement): string | undefined {
     const choice = this.#probes.choices.get(range);
     if (!gateways.includes(this.#self)) return choice?.chosen;
     const way = this.#exits.wayTo(range);
-    if (way && way.problem === undefined) return this.#self;
+    // The clients behind a relay cannot pass it over, so it does that for them.
+    const yields = isRelay && this.#blocked.includes(range) && choice?.isSound;
+    if (way && way.problem === undefined && !yields) return this.#self;
     return choice?.isConfirmed ? choice.chosen : undefined;
   }
 

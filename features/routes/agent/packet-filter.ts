@@ -82,6 +82,7 @@ export function withRouteRules(routing: Routing, table: readonly NftObject[]): N
   const objects = [
     ...used.flatMap((terms) => sets(routing, terms)),
     ...arrivalRules(routing, used, chains),
+    ...publishedPortRules(routing, used),
     ...forwardRules(used),
     ...markRules(used),
     ...natRules(routing, used),
@@ -119,6 +120,7 @@ function termsOf(routing: Routing, family: Family, ip: Terms["ip"]): Terms {
 }
 
 function sets(routing: Routing, { family, routes }: Terms): NftObject[] {
+  const { publishing } = routing;
   const set = (name: string, cidrs: readonly Cidr[]) => addressSet(`${name}${family}`, family, cidrs);
   return [
     set("routes_ranges", guardedRanges(routing)),
@@ -127,6 +129,9 @@ function sets(routing: Routing, { family, routes }: Terms): NftObject[] {
       routes.flatMap(({ captured }) => captured),
     ),
     ...routes.map((route) => set(clientsSet(route), [...route.pools, ...route.hosts])),
+    ...(publishing
+      ? [set("routes_own", publishing.addresses), set("routes_guests", publishing.subnets)]
+      : []),
   ];
 }
 
@@ -186,7 +191,8 @@ function inboundRefusals(name: string, terms: Terms): NftObject[] {
 }
 
 /** The kernel answers for each range that it serves, so a gateway keeps its clients while its agent restarts. */
-function probeRules(inChain: string, { own, routes }: Routing): NftObject[] {
+function probeRules(inChain: string, routing: Routing): NftObject[] {
+  const { own, routes } = routing;
   const inTransit = (side: Side) => match("==", field("ip", side), cidrElement(transitRanges[4]));
   const toSelf = match("==", field("ip", "daddr"), own[4]);
   const exits = routes.filter(({ role }) => role === "exit");
@@ -200,8 +206,24 @@ function probeRules(inChain: string, { own, routes }: Routing): NftObject[] {
     }),
     rule(target, toSelf, ...isAnswer, { log: { group: gatewayLogGroup } }),
     rule(target, toSelf, drop),
+    ...relayedAnswers(target, routing),
     ...(routes.length > 0 ? [isProbe, isAnswer] : []).map((each) => rule(target, ...each, nftSyntax.accept)),
   ]);
+}
+
+/**
+ * A relay sends a range's packets to the gateway of its own choice, whichever one the client has chosen. The client's WireGuard
+ * would drop that gateway's replies if they come directly, so the relay reports all other gateways as impaired.
+ */
+function relayedAnswers(name: string, { isRelay, routes, partners }: Routing): NftObject[] {
+  return (isRelay ? routes : []).map(({ range, gateway }) => {
+    const [chosen] = partners.find((partner) => partner.name === gateway)?.addresses ?? [];
+    const fromOther = chosen ? [match("!=", field("ip", "saddr"), cidrElement(chosen))] : [];
+    const ack = probeSequence(range) + 1;
+    return rule(name, ...fromOther, ...isAnswer, tcp("ackseq", ack), {
+      mangle: { key: field("tcp", "ackseq"), value: ack + blockedOffset },
+    });
+  });
 }
 
 /** Returns the refusals that the client's node has for the same destinations, or would have without the tunnel. */
@@ -239,6 +261,36 @@ function transitRefusals(name: string, ...matches: readonly NftObject[]): NftObj
   );
 }
 
+/** The policy rules follow destination NAT, and would send such a connection to the gateway's container of the same address. */
+function publishedPortRules({ publishing }: Routing, used: readonly Terms[]): NftObject[] {
+  return (publishing ? used : []).flatMap(({ family, ip, inSet }) => {
+    const isPublished = [
+      inSet("daddr", "routes_guests"),
+      nftSyntax.isTranslated,
+      match("==", dialled(ip), `@routes_own${family}`),
+    ];
+    return [
+      rule("sources", ...isPublished, addMark(replyMark)),
+      rule("routes_forward", ...isPublished, pass),
+    ];
+  });
+}
+
+/** Docker's chains accept everything from the tunnels. The kind of link decides, so a new bridge is closed from its first packet. */
+function guestRefusals(name: string, { routes, inRange }: Terms): NftObject[] {
+  const toBridge = match("==", { meta: { key: "oifkind" } }, "bridge");
+  const exits = routes.filter(({ role }) => role === "exit");
+  return exits.map(({ range, openBridges }) =>
+    rule(
+      name,
+      toBridge,
+      inRange("daddr", range),
+      ...[`${hostPrefix}*`, ...openBridges].map((each) => link("oifname", "!=", each)),
+      ...refuse("route"),
+    ),
+  );
+}
+
 function forwardRules(used: readonly Terms[]): NftObject[] {
   const name = "routes_forward";
   const sending = "routes_sending";
@@ -247,6 +299,10 @@ function forwardRules(used: readonly Terms[]): NftObject[] {
   return [
     ...[name, sending, leaving].map(plainChain),
     rule(name, isReply, pass),
+    ...branch(name, [fromTunnel], "routes_guests", (target) => [
+      rule(target, nftSyntax.isTranslated, pass),
+      ...used.flatMap((terms) => guestRefusals(target, terms)),
+    ]),
     ...used.flatMap(({ inSet, inRange, routes, retired, admittedBy }) => [
       rule("forward", inSet("daddr", "routes_ranges"), { jump: { target: name } }),
       // When a link goes down, the default route takes over before the agent can know.

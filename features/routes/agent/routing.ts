@@ -3,14 +3,14 @@
  *
  * A node takes part in a route as its gateway, as a relay, or because it has clients. Other nodes get nothing of it.
  */
-import { type Cidr, cidrFamily, cidrOverlaps, hostCidr } from "../../../base/addr/index.ts";
+import { type Cidr, cidrFamily, cidrOverlaps, hostCidr, isLinkLocal } from "../../../base/addr/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { backendOf } from "../../../overlay/index.ts";
 import type { FabricIdentity } from "../../../registry/index.ts";
 import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyLostGateway } from "../route.ts";
 import type { TransitAddress } from "../transit-addresses.ts";
-import type { ExitGuard } from "./host-ways.ts";
+import type { ExitGuard, HostWays, Way } from "./host-ways.ts";
 import { rangeWithout } from "./range-without.ts";
 
 /** A route in which this node takes part. */
@@ -32,7 +32,9 @@ export interface NodeRoute {
   readonly gateway?: string | undefined;
   /** On an exit: the only links by which the packets may leave. Absent: any. */
   readonly guard?: ExitGuard | undefined;
-  /** On an exit: a firewall of the host seems to drop the packets, so its answers send the clients to a spare. */
+  /** On an exit: the bridges that the tunnels' packets may enter. Any other has guests, which the range covers only by chance. */
+  readonly openBridges: readonly string[];
+  /** On a gateway: a firewall of the host seems to drop the packets, so its answers send the clients to a spare. */
   readonly isBlocked: boolean;
   readonly pools: readonly Cidr[];
   /** Those of `pools` that must use WireGuard. */
@@ -54,11 +56,21 @@ export interface Partner extends Pick<FabricIdentity, "underlay" | "vtepMac" | "
   readonly addresses: readonly Cidr[];
 }
 
+/** A connection that is translated from one of the addresses to one of the subnets goes to a published port of this host. */
+export interface PublishingHost {
+  readonly addresses: readonly Cidr[];
+  readonly subnets: readonly Cidr[];
+}
+
 export interface Routing {
   readonly own: TransitAddress;
   readonly routes: readonly NodeRoute[];
   readonly retired: readonly RetiredRoute[];
   readonly partners: readonly Partner[];
+  /** Present if a range overlaps a bridge with guests, such as Docker's. */
+  readonly publishing?: PublishingHost | undefined;
+  /** This node forwards the probes of other nodes, and their packets to the gateway of its own choice. */
+  readonly isRelay: boolean;
   /** A node without a tunnel in the desired state may get VXLAN. That is never so between sites. */
   readonly isOneSite: boolean;
 }
@@ -75,7 +87,8 @@ export interface RoutingInput {
   readonly isOneSite: boolean;
   /** The ranges that a firewall of the host blocks. */
   readonly blocked: readonly Cidr[];
-  guardOf(range: Cidr): ExitGuard | undefined;
+  readonly host: Pick<HostWays, "addresses" | "bridges">;
+  wayTo(range: Cidr): Way | undefined;
   /** Returns this node's own name if it is an exit. */
   gatewayOf(involvement: Involvement): string | undefined;
 }
@@ -116,7 +129,19 @@ export function planRouting(input: RoutingInput): Routing | undefined {
     return current && lost.length === 0 ? [] : [{ range, pools: lost }];
   });
   if (!own || routes.length + retired.length === 0) return undefined;
-  return { own, routes, retired, partners: partnersOf(input), isOneSite };
+  const isRelay = involvements.some((each) => each.isRelay);
+  const publishing = publishingHost(input);
+  return { own, routes, retired, partners: partnersOf(input), publishing, isRelay, isOneSite };
+}
+
+function publishingHost({ host, involvements }: RoutingInput): PublishingHost | undefined {
+  const subnets = host.bridges.guestSubnets.filter((subnet) =>
+    involvements.some(({ route }) => cidrOverlaps(route.range, subnet)),
+  );
+  if (subnets.length === 0) return undefined;
+  // Every container's link has such an address, and each change of the list costs a pass.
+  const addresses = [...host.addresses].filter((ip) => !isLinkLocal(ip)).map(hostCidr);
+  return { addresses: addresses.toSorted(), subnets: subnets.toSorted() };
 }
 
 /** Returns the prefixes that WireGuard must send to each member, besides its blocks. */
@@ -136,12 +161,15 @@ function nodeRoute(involvement: Involvement, input: RoutingInput): NodeRoute {
   const isOperators = (name: string) => input.view.nodes.get(name)?.fabric?.tenant === undefined;
   const hosts =
     route.nodes && role !== "client" ? [...input.transit].filter(([name]) => isOperators(name)) : [];
+  const way = role === "exit" ? input.wayTo(range) : undefined;
   return {
     range,
     role,
     gateway: role === "exit" ? undefined : chosen,
-    guard: role === "exit" ? input.guardOf(range) : undefined,
-    isBlocked: role === "exit" && input.blocked.includes(range),
+    guard: way?.guard,
+    openBridges:
+      way && way.problem === undefined ? [...new Set([way.link, ...input.host.bridges.toLans])] : [],
+    isBlocked: input.blocked.includes(range),
     pools: poolsOf(networks),
     encrypted: poolsOf(networks.filter((network) => backendOf(network)?.encrypts)),
     directNetworks: networks.filter((network) => backendOf(network)?.usesSharedLinks).map(({ name }) => name),

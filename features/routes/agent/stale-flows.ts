@@ -22,6 +22,8 @@ export function isStaleFlow({ original, reply }: Flow, routing: Routing, owners:
   const route = routing.routes.find(({ range }) => cidrContains(range, server));
   const retired = routing.retired.filter(({ range }) => cidrContains(range, server));
   if (!route && retired.length === 0) return false;
+  if (owners.hostAddresses.has(original.destination) && has(routing.publishing?.subnets, server))
+    return false;
   if (owners.hostAddresses.has(client))
     return has(route?.captured, server) !== (reply.destination === routing.own[family]);
   const isTranslated = reply.destination !== client;

@@ -141,10 +141,17 @@ describe("update()", () => {
 });
 
 test("the status names a route without clients whose only gateway is gone", async () => {
-  const { routes, writer, problems } = await open();
+  const { routes, store, writer, problems } = await open();
+  await writer.setLive("s2", (await store.grantLease(600_000)).id);
   await routes.add(lan);
   await writer.removeNode("s1");
   expect(await problems("route-gateways-down")).toMatchObject([{ subject: lan.range }]);
+});
+
+test("the status blames no gateway while no node is live, as during a recovery", async () => {
+  const { routes, problems } = await open();
+  await routes.add(lan);
+  expect(await problems("route-gateways-down")).toEqual([]);
 });
 
 test("a network that is created again under the same name is not admitted, and the status says so", async () => {

@@ -128,10 +128,12 @@ export class RouteDirectory {
 
   /** Takes the JSON of the record, because the status must not wait for the store. */
   status(json: string | undefined): ComponentStatus[] {
-    const { networks } = this.#sources.registry.tenancy;
+    const { registry } = this.#sources;
+    const { networks } = registry.tenancy;
     const routes = readRoutes(json && parseJson(json)).map((route) => this.#show(route, networks));
     return routeRows(routes, {
       networks: networks.map(({ name }) => name),
+      hasLiveNodes: registry.nodes().some(({ name }) => registry.isLive(name)),
       servicesIn: (range) => this.#servicesIn(parseRange(range)),
     });
   }

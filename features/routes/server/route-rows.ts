@@ -7,18 +7,21 @@ import type { ShownRoute } from "./shown-route.ts";
 interface FabricFacts {
   /** The names of all networks. */
   readonly networks: readonly string[];
+  /** False during a recovery, in which no node can join although its routes work. */
+  readonly hasLiveNodes: boolean;
   servicesIn(range: string): readonly string[];
 }
 
 export function routeRows(routes: readonly ShownRoute[], fabric: FabricFacts): ComponentStatus[] {
+  const observed = fabric.hasLiveNodes ? routes : [];
   return [
-    ...problemRows(
-      "route records",
-      routes.flatMap((route) => [...gatewayProblems(route), ...networkProblems(route, fabric)]),
-    ),
+    ...problemRows("route records", [
+      ...observed.flatMap(gatewayProblems),
+      ...routes.flatMap((route) => networkProblems(route, fabric)),
+    ]),
     ...problemRows(
       "routed services",
-      routes.flatMap((route) => serviceProblems(route, fabric)),
+      observed.flatMap((route) => serviceProblems(route, fabric)),
     ),
   ];
 }

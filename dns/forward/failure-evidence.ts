@@ -70,8 +70,16 @@ export class FailureEvidence {
     this.#silence = { fromMs, untilMs: nowMs, hasProbe: hasProbe || name === "" };
   }
 
+  /** True if the errors since the last answer concern several names in several domains, so that no broken domain explains them. */
+  get hasGeneralErrors(): boolean {
+    const errors = this.#errors;
+    return (
+      errors !== undefined && errors.names.size >= failureLimits.failingNamesMin && errors.domains.size > 1
+    );
+  }
+
   failure(nowMs: number): UpstreamFailure | undefined {
-    const { failingAfterMs, failingNamesMin, affectedForMs } = failureLimits;
+    const { failingAfterMs, affectedForMs } = failureLimits;
     const lasts = ({ fromMs, untilMs }: Span) => untilMs - fromMs >= failingAfterMs;
     const silence = this.#silence;
     if (silence?.hasProbe && lasts(silence)) {
@@ -82,7 +90,6 @@ export class FailureEvidence {
     }
     const errors = this.#errors;
     if (!errors || !lasts(errors) || nowMs - errors.untilMs > affectedForMs) return undefined;
-    const isGeneral = errors.names.size >= failingNamesMin && errors.domains.size > 1;
-    return isGeneral ? { kind: "refusing", isMissed: true } : undefined;
+    return this.hasGeneralErrors ? { kind: "refusing", isMissed: true } : undefined;
   }
 }

@@ -17,6 +17,7 @@ import { decodeMessage } from "../wire/decode.ts";
 import type { Message } from "../wire/message.ts";
 import { extendedErrorOption, rcodes } from "../wire/numbers.ts";
 import { AnswerCache } from "./answer-cache.ts";
+import { failureLimits } from "./failure-evidence.ts";
 import { parseResolvConf } from "./name-servers.ts";
 
 const ips = ({ message }: { readonly message: Message }) => addresses(message);
@@ -45,9 +46,25 @@ describe("the forwarder", () => {
     const failing = await upstream((query) => ({ ...query, response: true, rcode: rcodes.SERVFAIL }));
     const good = await upstream(answers("192.0.2.2"));
     const forward = forwarder(() => [silent, failing, good]);
-    expect(ips(await forward.forward(question("a.example"), bits))).toEqual(["192.0.2.2"]);
-    expect(ips(await forward.forward(question("b.example"), bits))).toEqual(["192.0.2.2"]);
-    expect([silent.seen.length, failing.seen.length, good.seen.length]).toEqual([1, 1, 2]);
+    for (const name of ["a.example", "b.example", "c.example", "d.example"])
+      expect(ips(await forward.forward(question(name), bits))).toEqual(["192.0.2.2"]);
+    const named = ({ seen }: typeof good) => seen.filter(({ questions }) => questions[0]?.name).length;
+    expect([silent, failing, good].map(named)).toEqual([1, failureLimits.failingNamesMin, 4]);
+  });
+
+  test("keeps the site's server first, and available, after an error for one name", async () => {
+    const site = await upstream((query) =>
+      query.questions[0]?.name.includes(".")
+        ? answers("192.168.0.4")(query)
+        : { ...query, response: true, rcode: rcodes.SERVFAIL },
+    );
+    const outside = await upstream((query) => ({ ...query, response: true, rcode: rcodes.NXDOMAIN }));
+    for (const servers of [[site], [site, outside]]) {
+      const forward = forwarder(() => servers);
+      await forward.forward(question("nas"), bits);
+      expect(forward.hasServerFor("nas.corp.example")).toBe(true);
+      expect(ips(await forward.forward(question("nas.corp.example"), bits))).toEqual(["192.168.0.4"]);
+    }
   });
 
   test("ignores replies with another id, with another question, or without the response flag", async () => {

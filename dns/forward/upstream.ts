@@ -10,6 +10,8 @@
  * - A server that does not reply is suspended, twice as long each time. Then a probe checks whether it is back, so that
  *   no client has to wait for it. A server that forwards questions back to us is not suspended: it waits for us. Nor is
  *   one that has answered a later question, because one client's broken domain would suspend it for all clients.
+ *   For the same reason, errors suspend a server only if they concern several domains: the next server may be a public one,
+ *   which denies the names of the site.
  */
 
 import type { Timer } from "../../base/clock/index.ts";
@@ -133,7 +135,7 @@ export class Upstream {
       const reply = await (evenIfItLoops ? work : this.#loop.guard(work, question));
       this.#note(question, reply);
       if (isAnswer(reply)) this.#failures = 0;
-      else if (!this.loops) this.#pause(1);
+      else if (!this.loops && this.evidence.hasGeneralErrors) this.#pause(1);
       return reply;
     } catch (error) {
       this.#note(question, undefined);

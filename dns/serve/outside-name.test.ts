@@ -11,6 +11,8 @@ const outsideNameMs = 1000;
 const addresses: Readonly<Record<string, string>> = {
   "nas.corp.example": "192.168.0.4",
   "www.corp.example": "198.51.100.4",
+  "no-ipv6.corp.example": "192.168.0.7",
+  "bad-ipv6.corp.example": "192.168.0.8",
   "tasks.lan": "192.168.0.5",
   "tasks.app": "198.51.100.5",
   "tasks.shop": "192.168.0.6",
@@ -23,6 +25,8 @@ async function find(name: string, more: { guard?: LookupGuard; mayForward?: () =
     asked.push(name);
     if (name.startsWith("silent")) await new Promise(() => {});
     if (name.startsWith("failing")) throw new Error("no server answers");
+    if (type === typeNumbers.AAAA && name === "no-ipv6.corp.example") await new Promise(() => {});
+    if (type === typeNumbers.AAAA && name === "bad-ipv6.corp.example") throw new Error("no server answers");
     const text = name.endsWith(".wild.example") ? `198.51.100.${asked.length}` : addresses[name];
     const records = text && type === typeNumbers.A ? [{ kind: "A", address: parseIp(text) }] : [];
     const answers = records.map((data) => ({ name, class: 1, ttlSeconds: 60, data }));
@@ -50,6 +54,8 @@ test.each([
   ["NAS", "exists", "a search domain finds it"],
   ["www", "exists", "a search domain finds it, whatever its address"],
   ["nas.first.example", "exists", "a later search domain finds it"],
+  ["no-ipv6", "exists", "its IPv4 address needs no answer for IPv6"],
+  ["bad-ipv6", "exists", "only the query for IPv6 fails"],
   ["tasks.lan", "exists", "its domain is private"],
   ["tasks.app", "public", "anybody can register it"],
   ["tasks.shop", "public", "its owner chooses the private address"],

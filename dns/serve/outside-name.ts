@@ -62,9 +62,16 @@ export async function findOutsideName(
     // systemd-resolved would search the LAN for seconds.
     (name.includes(".") || !forwarder.asksResolved(name)) &&
     (await guard?.judge(client, name)) !== "refused";
+  /** One family is enough, because some servers never answer for the other one (RFC 4074). */
   const hasAddress = async (name: string) => {
-    const answers = await Promise.all([A, AAAA].map((type) => ask(name, type)));
-    return answers.some((message) => readAnswer(message, name).addresses.length > 0);
+    const found = [A, AAAA].map((type) =>
+      ask(name, type).then(
+        (message) => readAnswer(message, name).addresses.length > 0,
+        () => false,
+      ),
+    );
+    const first = await Promise.race(found);
+    return first || (await Promise.all(found)).includes(true);
   };
   const name = lowerName(question.name);
   // These types must all agree on whose name it is.

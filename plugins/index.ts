@@ -40,7 +40,13 @@ export type { CheckAccess } from "./docker/registrar/check-scope.ts";
 export { tenantsOf } from "./docker/registrar/container-tenant.ts";
 export { DockerLabels } from "./docker/registrar/docker-labels.ts";
 export { unroutedContainers } from "./docker/registrar/docker-provider.ts";
-export { type Attachment, type ContainerFacts, isIpv6Only, ownServersIn } from "./docker/registrar/facts.ts";
+export {
+  type Attachment,
+  type ContainerFacts,
+  isIpv6Only,
+  ownServersIn,
+  swarmServiceLabel,
+} from "./docker/registrar/facts.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { markProcess } from "./docker/registrar/process-watch.ts";
 export { type EngineChange, Registrar } from "./docker/registrar/registrar.ts";

@@ -88,6 +88,17 @@ test.each([
   expect(rows).toMatchObject([{ state, summary: expect.stringContaining("IPv6 addresses: web;") }]);
 });
 
+test.each([
+  [{}, "containers, run `heddle wait`, and create"],
+  [{ "com.docker.swarm.service.name": "web" }, "(drain this node for Swarm's tasks), run `heddle wait`"],
+])("the fix that adds IPv6 lets the agent see an empty network: %j", (labels, words) => {
+  const ip = parseIp("10.50.0.2");
+  const attachments = [{ network: "shop", addresses: [ip], names: [] }];
+  const web = containers.slice(0, 1).map((each) => ({ ...each, labels, attachments }));
+  const published = () => [{ protocol: "tcp", hostPort: 80, ip, port: 80 } as const];
+  expect(differenceRows(web, { ...surroundings, published })[0]?.summary).toContain(words);
+});
+
 test.each<[string, Partial<Surroundings>, readonly string[], number]>([
   ["is a problem if its network spans hosts", {}, ["fd50::2"], 1],
   [

@@ -14,6 +14,7 @@ import {
   hasOwnDns,
   isIpv6Only,
   isMadeName,
+  swarmServiceLabel,
 } from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 
@@ -67,8 +68,13 @@ const handledOptions =
   /^(driver\.mtu|enable_ipv[46]|bridge\.(host_binding_ipv4|enable_ip_masquerade|enable_icc|inhibit_ipv4|gateway_mode_ipv[46]|trusted_host_interfaces))$/;
 
 const acceptLabel = "heddle.accept";
-const addIpv6 =
-  "run `heddle network update NAME --ipv6`, remove the network's containers and create them again; recreate a network that you made by hand with that subnet";
+
+/** The agent replaces a Docker network only while it is empty, and Swarm replaces a removed task at once. */
+function addIpv6(containers: Containers): string {
+  const hasTasks = containers.some(({ labels }) => labels[swarmServiceLabel] !== undefined);
+  const drain = hasTasks ? " (drain this node for Swarm's tasks)" : "";
+  return `run \`heddle network update NAME --ipv6\`, remove the network's containers${drain}, run \`heddle wait\`, and create them again; recreate a network that you made by hand with that subnet`;
+}
 
 /** In the order of the status. */
 const rules: readonly ((containers: Containers, surroundings: Surroundings) => Difference)[] = [
@@ -372,18 +378,19 @@ function ipv6Clients(containers: Containers, surroundings: Surroundings): Differ
     id: "ipv6-clients",
     what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
     containers: withoutIpv6,
-    cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6}`,
+    cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6(withoutIpv6)}`,
     // Nearly every host has some IPv6 address, but clients come by a public one.
     isProblem: withoutIpv6.length > 0 && surroundings.hasPublicIpv6(),
   };
 }
 
 function ipv6Port(containers: Containers): Difference {
+  const refused = containers.filter(hasRefusedPort);
   return {
     id: "ipv6-port",
     what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
-    containers: containers.filter(hasRefusedPort),
-    cure: `remove that port, or ${addIpv6}`,
+    containers: refused,
+    cure: `remove that port, or ${addIpv6(refused)}`,
     isProblem: true,
   };
 }

@@ -10,8 +10,8 @@ import {
   assertMayRollBack,
   loadMemberPurge,
   memberDirectory,
-  pathRefusal,
   type RunningProcess,
+  remainsFor,
 } from "../daemon/index.ts";
 import { readMarker } from "../store/index.ts";
 import { configFileOf } from "./config/configured.ts";
@@ -24,8 +24,8 @@ interface RollbackFlags extends ProcessFlags {
   readonly force?: boolean;
 }
 
-/** Covers the proof of a path on both of its nodes, also while their answers are late. */
-const pathWaitMs = 20_000;
+/** Covers the proof of a path on both of its nodes, also while their answers are late, and one pass of a Swarm's worker. */
+const remainsWaitMs = 20_000;
 const pollMs = 250;
 
 /** @throws CONTROL_CAPABILITY_MISSING, ETCD_CHANGE_REFUSED, CLI_USAGE */
@@ -82,10 +82,10 @@ async function assertNothingIsLost(
         note(`the servers undo manual changes to sets (${someOf(sets)}); change their declarations instead`);
       throw error;
     }
-    const refusal = pathRefusal(target, statuses);
-    if (!refusal) return;
-    if (waitedMs >= pathWaitMs) throw refusal;
-    if (waitedMs === 0) note(`waiting up to ${formatDuration(pathWaitMs)} for the paths to return to VXLAN`);
+    const remains = remainsFor(target, statuses);
+    if (!remains) return;
+    if (waitedMs >= remainsWaitMs) throw remains.refusal;
+    if (waitedMs === 0) note(`waiting up to ${formatDuration(remainsWaitMs)} for ${remains.awaited}`);
     await sleep(pollMs);
   }
 }

@@ -15,7 +15,14 @@ const manager = lab.host(0);
 const worker = lab.host(1);
 const steps = stepsOf(readFileSync(join(projectRoot, "docs/guides/swarm.md"), "utf8"));
 
-async function follow({ command, output, repeats }: Step): Promise<void> {
+/** A command warns if a busy Docker needs more than 10 s for the plugin. The reader then follows its advice. */
+const slowHost = /^heddle: Docker on .* may not have the change yet; `heddle wait` waits for it\n/m;
+
+async function follow({
+  command,
+  output,
+  repeats,
+}: Pick<Step, "command" | "output" | "repeats">): Promise<void> {
   const heddle = `heddle() { ${shellLine([manager.heddle()]).replace(" --run-dir", ' "$@" --run-dir')}; }`;
   const env = { DOCKER_HOST: `unix://${lab.engine(manager).socketPath}` };
   const attempt = async () => {
@@ -23,8 +30,9 @@ async function follow({ command, output, repeats }: Step): Promise<void> {
       env,
       timeoutMs: 200_000,
     });
-    const printed = ended.stdout + ended.stderr;
+    const printed = ended.stdout + ended.stderr.replace(slowHost, "");
     expect(ended.status, printed).toBe(0);
+    if (slowHost.test(ended.stderr)) await follow({ command: "heddle wait", output: [], repeats: true });
     if (output.length > 0) expect(showsOutput(output, printed), printed).toBe(true);
     return true;
   };

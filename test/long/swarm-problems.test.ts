@@ -31,7 +31,7 @@ test("if no manager runs Heddle, a local network comes with a warning, and one f
   );
   lab.docker(h2, "network", "inspect", "local");
   expect(heddle("network", "create", "shop", "--swarm", "--pool", "10.50.0.0/16").status).toBe(0);
-  await expect.poll(() => fixes(h2)).toEqual(["run `heddle join` on every manager"]);
+  await expect.poll(() => fixes(h2)).toEqual([expect.stringContaining("run `heddle join` on every manager")]);
   await lab.startAgent(h1);
   await expect.poll(() => inspect("{{.Scope}}")).toBe("swarm");
   await expect.poll(() => fixes(h2)).toEqual([]);

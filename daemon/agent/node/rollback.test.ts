@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ProcessStatus } from "../../../api/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
-import { assertMayRollBack } from "./rollback.ts";
+import { assertMayRollBack, remainsFor } from "./rollback.ts";
 
 function statusWith(use: FabricUse): ProcessStatus[] {
   const process = { mode: "agent", version: "0.3.0", node: "h1", datacenter: "dc1", startedAtMs: 0 } as const;
@@ -67,4 +67,16 @@ test("a policy of Kubernetes is deleted in its cluster", () => {
   expect(() => assertMayRollBack("0.3.0", status)).toThrow(
     "`kubectl delete networkpolicy -n shop db` in cluster prod",
   );
+});
+
+test("a rollback to a release without networks for Swarm waits while Docker has their plugin", () => {
+  const withRow = (details: Readonly<Record<string, string>>) =>
+    statusWith({}).map((status) => ({
+      ...status,
+      components: [{ name: "docker networks", state: "ok", summary: "", details } as const],
+    }));
+  expect(remainsFor("0.9.0", withRow({ swarmPlugin: "heddle-swarm:latest" }))?.refusal.message).toContain(
+    "still has their plugin",
+  );
+  expect(remainsFor("0.9.0", withRow({}))).toBeUndefined();
 });

@@ -80,18 +80,39 @@ function addressObstacle(statuses: readonly ProcessStatus[]): Obstacle[] {
   ];
 }
 
-/**
- * Returns the refusal while paths of this node use a WireGuard device that the target would delete. They return to VXLAN some
- * seconds after `heddle encryption off`, so the caller asks again before it gives up.
- */
-export function pathRefusal(
-  target: RollbackTarget,
-  statuses: readonly ProcessStatus[],
-): FabricError | undefined {
+/** The remains of a feature that is off. They usually go within seconds, so the caller asks again before it gives up. */
+export interface Remains {
+  /** Completes "waiting for". */
+  readonly awaited: string;
+  readonly refusal: FabricError;
+}
+
+export function remainsFor(target: RollbackTarget, statuses: readonly ProcessStatus[]): Remains | undefined {
+  return encryptedPaths(target, statuses) ?? swarmParts(target, statuses);
+}
+
+/** An earlier agent neither removes the plugin and its networks, nor lets a container start in one of them on a manager. */
+function swarmParts(target: RollbackTarget, statuses: readonly ProcessStatus[]): Remains | undefined {
+  const rows = detailsOf<{ swarmPlugin: string }>(statuses, "docker networks");
+  if (!releaseLacks(target, "swarm-networks") || !rows.some(({ swarmPlugin }) => swarmPlugin))
+    return undefined;
+  const refusal = new FabricError(
+    "CONTROL_CAPABILITY_MISSING",
+    `roll back to ${target}: that release lacks networks for Docker Swarm, and this host's Docker still has their plugin`,
+    {
+      fix: "remove these networks' containers on all nodes, and start Docker here and on the managers; or add --force",
+      details: { capabilities: ["swarm-networks"] },
+    },
+  );
+  return { awaited: "the agent to remove the plugin for Swarm", refusal };
+}
+
+/** The target would delete the WireGuard device. Paths return to VXLAN some seconds after `heddle encryption off`. */
+function encryptedPaths(target: RollbackTarget, statuses: readonly ProcessStatus[]): Remains | undefined {
   if (!releaseLacks(target, "encryption")) return undefined;
   const [{ needsWireguard: nodes = [], vxlanPort } = {}] = detailsOf<PathDetails>(statuses, "encryption");
   if (nodes.length === 0) return undefined;
-  return new FabricError(
+  const refusal = new FabricError(
     "CONTROL_CAPABILITY_MISSING",
     `roll back to ${target}: that release would use VXLAN, but only WireGuard connects this node with ${someOf(nodes)}`,
     {
@@ -99,6 +120,7 @@ export function pathRefusal(
       details: { capabilities: ["encryption"], nodes },
     },
   );
+  return { awaited: "the paths to return to VXLAN", refusal };
 }
 
 interface PathDetails {

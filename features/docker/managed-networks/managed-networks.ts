@@ -87,8 +87,9 @@ const uncheckedNames =
   "no manager of this host's Swarm runs Heddle and answers this host, so nothing shows whether the Swarm has a network of the same name";
 
 const name = "docker networks";
-/** A row counts from its second reading, and then travels to the server. */
-const reportedAfterMs = 2 * reportLimits.reportEveryMs + 4 * reportLimits.reportDelayMs;
+/** A problem counts from the second reading of its row, and its end from the first. The report then travels to the server. */
+const reportDelayMs = (readings: number) =>
+  readings * reportLimits.reportEveryMs + 4 * reportLimits.reportDelayMs;
 const pluginVerbs = {
   "install plugin": "create",
   "enable plugin": "enable",
@@ -104,8 +105,11 @@ export class ManagedNetworks {
   /** The ID of the last network created, by name. If the driver lacks it, the engine calls another agent, and a replacement would never end. */
   readonly #created = new Map<string, string>();
   #outcome = nothing;
-  #lastNewProblemMs = Number.NEGATIVE_INFINITY;
+  /** When the status of the fabric will have the current problems. */
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
   #hasEngine = false;
+  /** By the journal, so that it is also known while the engine is stopped. */
+  #hasSwarmPlugin = false;
   /** False once a list of containers has shown none of a removed network, until the next network is created. */
   #mayHaveStranded = true;
   /** The IDs of Heddle's networks in the Swarm at the last pass. */
@@ -147,13 +151,12 @@ export class ManagedNetworks {
   }
 
   /**
-   * For `heddle wait`. It starts a pass, because the engine's event may still be on its way. A problem holds the wait only until
-   * the status of the fabric has it, where the waiting command finds it.
+   * For `heddle wait`. It starts a pass, because the engine's event may still be on its way. A problem that has begun or
+   * ended holds the wait until the status of the fabric shows that, because the waiting command prints the problems of that status.
    */
   async pending(): Promise<string | undefined> {
     const { clock } = this.#options;
-    const isUnreported = () =>
-      this.#outcome.problems.length > 0 && clock.monotonicMs() < this.#lastNewProblemMs + reportedAfterMs;
+    const isUnreported = () => clock.monotonicMs() < this.#reportedAtMs;
     if (!this.#runner.isRunning && !isUnreported()) this.#runner.request();
     const ended = this.#runner.caughtUp().then(() => true);
     const isDone = await waitAtMost(clock, managedNetworkLimits.passWaitMs, ended);
@@ -164,15 +167,22 @@ export class ManagedNetworks {
   rows(): readonly ComponentStatus[] {
     const names = this.#desired().map((network) => network.name);
     const { problems, remarks } = this.#outcome;
-    if (names.length + remarks.length + problems.length === 0) return [];
-    if (this.#attempted !== this.#requested) return [{ name, state: "starting", summary: "asking Docker" }];
+    if (names.length + remarks.length + problems.length === 0 && !this.#hasSwarmPlugin) return [];
+    const details = {
+      ...(remarks.includes(uncheckedNames) && { warning: uncheckedNames }),
+      // `heddle down --rollback` reads it.
+      ...(this.#hasSwarmPlugin && { swarmPlugin: swarmDriverName }),
+    };
+    const more = Object.keys(details).length > 0 && { details };
+    if (this.#attempted !== this.#requested)
+      return [{ name, state: "starting", summary: "asking Docker", ...more }];
     const listed = names.length > 0 ? [`${count(names.length, "network")}: ${someOf(names)}`] : [];
     const notes = this.#hasEngine ? remarks : ["no Docker Engine runs"];
     const { problemsMax } = managedNetworkLimits;
     return [
       statusRow(name, problems.slice(0, problemsMax), {
         ok: [...listed, ...notes.slice(0, problemsMax)].join("; "),
-        ...(remarks.includes(uncheckedNames) && { details: { warning: uncheckedNames } }),
+        ...more,
       }),
     ];
   }
@@ -225,11 +235,9 @@ export class ManagedNetworks {
     const { signal } = this.#ending;
     const { names = [], ofSwarm = [] } = (await readManaged(journal)) ?? {};
     const own = { names, ofSwarm };
+    this.#hasSwarmPlugin = ofSwarm.includes(swarmDriverName);
     const desired = this.#desired();
-    if (names.length + ofSwarm.length + desired.length === 0) {
-      this.#outcome = nothing;
-      return;
-    }
+    if (names.length + ofSwarm.length + desired.length === 0) return this.#note(nothing);
     if (engine.dockerVersion === "") await engine.id(signal);
     // podman answers on Docker's socket too, but has no plugins of Docker.
     if (engine.dockerVersion === "") return;
@@ -271,6 +279,14 @@ export class ManagedNetworks {
       this.#mayHaveStranded = stranded.length + plan.create.length > 0;
     }
     await this.#apply(plan, plan.waitsForSwarm || request.isUsed);
+  }
+
+  #note(outcome: Outcome): void {
+    const summariesOf = ({ problems }: Outcome) => new Set(problems.map(({ summary }) => summary));
+    if (!isDeepStrictEqual(summariesOf(outcome), summariesOf(this.#outcome)))
+      this.#reportedAtMs =
+        this.#options.clock.monotonicMs() + reportDelayMs(outcome.problems.length > 0 ? 2 : 1);
+    this.#outcome = outcome;
   }
 
   /** Swarm keeps the containers of its ended tasks, which need no network. */
@@ -348,11 +364,12 @@ export class ManagedNetworks {
     };
     if (!isDeepStrictEqual(next, own))
       await writeManaged(journal, { socketPath: engine.socketPath, ...next });
+    this.#hasSwarmPlugin = next.ofSwarm.includes(swarmDriverName);
   }
 
   /** A refusal concerns one network, so the others still get their turn. */
   async #apply(plan: Plan, followsSwarm: boolean): Promise<void> {
-    const { engine, swarm, clock, log } = this.#options;
+    const { engine, swarm, log } = this.#options;
     const { signal } = this.#ending;
     const refusals: Problem[] = [];
     const lacking = [...plan.lacking];
@@ -396,13 +413,13 @@ export class ManagedNetworks {
       else if (object === swarmDriverName) break;
     }
     const problems = [...plan.problems, ...refusals];
-    const known = new Set(this.#outcome.problems.map(({ summary }) => summary));
-    if (problems.some(({ summary }) => !known.has(summary))) this.#lastNewProblemMs = clock.monotonicMs();
-    this.#outcome = { ...plan, problems, lacking };
+    this.#note({ ...plan, problems, lacking });
     this.#failedPasses = refusals.length > 0 ? this.#failedPasses + 1 : 0;
     const { retryMs, retryMaxMs, postponedMs } = managedNetworkLimits;
     this.#onlyWaitsForServer = plan.isPostponed && refusals.length === 0 && !followsSwarm;
-    if (refusals.length > 0) this.#runner.requestIn(backoffMs(retryMs, retryMaxMs, this.#failedPasses - 1));
+    // The end of a container on another node causes no event here.
+    const delayMaxMs = followsSwarm ? swarmLimits.reviewMs : retryMaxMs;
+    if (refusals.length > 0) this.#runner.requestIn(backoffMs(retryMs, delayMaxMs, this.#failedPasses - 1));
     else if (plan.isPostponed) this.#runner.requestIn(postponedMs);
     // Most of these steps cause no event, and the next ones depend on them.
     else if (stepsTaken > 0) this.#runner.requestIn(retryMs);

@@ -280,7 +280,7 @@ function unmanagedProblem(name: string): Problem {
   return {
     code,
     summary: `network "${name}" is not in this host's Swarm, because none of its managers runs Heddle`,
-    fix: "run `heddle join` on every manager",
+    fix: "run `heddle join` on every manager, or `docker swarm leave` here if the managers have left this Swarm",
   };
 }
 

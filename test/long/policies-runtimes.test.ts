@@ -223,7 +223,7 @@ test("a tenant sees the problems of its Docker containers and networks, and the 
       { timeout: 30_000 },
     )
     .toEqual([
-      `node h1: Docker lacks network ${tenant}-b, so no container can start in it`,
+      `node h1: Docker lacks network ${tenant}-b or has another one of that name, so no container can join it`,
       "node h1: Traefik's labels of shop are not in the catalog, so Traefik answers 404",
     ]);
   expect(problemsOf(other)).toEqual([]);

@@ -30,7 +30,7 @@ const losesPackets = node("containers may lose packets");
 const noRoutes = node("some routes are not exchanged by BGP, so containers may be unreachable");
 const noOutsideNames = node("containers may not resolve names outside of the fabric");
 const lacksNetwork = named(
-  (names) => `Docker lacks network ${names}, so no container can start in it`,
+  (names) => `Docker lacks network ${names} or has another one of that name, so no container can join it`,
   askOperator,
 );
 

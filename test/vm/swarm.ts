@@ -1,5 +1,6 @@
 /** Runs in the virtual machine: Swarm's ingress mesh, which needs IPVS, in front of a task in a network of Heddle. */
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { release } from "node:os";
 import { run } from "../lab/command.ts";
 import { SwarmFabric, webServer } from "../lab/swarm-fabric.ts";
@@ -9,6 +10,8 @@ const passed = (title: string) => process.stdout.write(`ok on Linux ${release()}
 // The root of this machine is its initial file system, which `pivot_root` refuses.
 process.env["DOCKER_RAMDISK"] = "1";
 for (const name of ["ip_vs_rr", "br_netfilter", "vxlan"]) run(["/modprobe", name]);
+// The mesh's namespace inherits this from the initial one, in which Docker runs on a real host.
+writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
 const lab = new SwarmFabric(2, ["--storage-driver=vfs"]);
 const manager = lab.host(0);
 const worker = lab.host(1);

@@ -18,6 +18,7 @@ export { DockerJournal } from "./docker/driver/journal.ts";
 export { endpointRef } from "./docker/driver/network-driver.ts";
 export { createOption, isMadeName, markOption, networkOption } from "./docker/driver/network-options.ts";
 export { isDockerOwner } from "./docker/driver/owners.ts";
+export { recordedMark } from "./docker/driver/recorded-mark.ts";
 export type { DockerEndpoint, DockerNetwork } from "./docker/driver/records.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";
 export type { ListedContainer } from "./docker/engine/listed-container.ts";

@@ -54,7 +54,7 @@ export interface DockerNetworkOptions {
 }
 
 export interface DockerNetworkService extends Required<TenantHooks> {
-  readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints">;
+  readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints" | "pools">;
   published(): readonly PublishedPort[];
   /** As `DockerDriver.noteNames`. */
   noteNames(): void;

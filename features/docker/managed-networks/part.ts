@@ -8,7 +8,7 @@ import {
   journalPart,
   nodePart,
 } from "../../../daemon/agent/index.ts";
-import { isLeftOver } from "../../../plugins/index.ts";
+import { isLeftOver, recordedMark } from "../../../plugins/index.ts";
 import { enginePart } from "../engine-part.ts";
 import { dockerDriverPart, registrarPart } from "../part.ts";
 import type { ManagedNetworks } from "./managed-networks.ts";
@@ -59,9 +59,9 @@ export const managedNetworksPart = agentPart({
         isConnected: registrar.isConnected,
         fabricNetworkOf(id) {
           const record = driver.records.networks.get(id);
-          return isLeftOver(record?.mark, dataplane.view.networks.get(record?.network ?? ""))
-            ? ""
-            : record?.network;
+          if (!record) return undefined;
+          const current = dataplane.view.networks.get(record.network);
+          return isLeftOver(recordedMark(driver.records, record, current), current) ? "" : record.network;
         },
       });
       managed.noteView();

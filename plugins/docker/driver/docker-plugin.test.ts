@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { parseIp } from "../../../base/addr/index.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { onDefect } from "../../../base/defects/index.ts";
 import { firstGeneration } from "../../../base/tenancy/index.ts";
 import { putRecord } from "../../../store/index.ts";
@@ -115,6 +115,49 @@ test("containers of a layer-2 network have its prefix on their address, and no r
   expect(joined["StaticRoutes"]).toEqual([{ Destination: "169.254.1.1/32", RouteType: 1, NextHop: "" }]);
 });
 
+/** Restarts the agent on the journal that release 0.9.0 would have written. */
+async function withoutMarks({ node, stop }: DockerRig): Promise<DockerRig> {
+  await stop();
+  for (const { key, value } of (await node.journal.range("docker/")).items) {
+    const { mark: _, ...record } = JSON.parse(Buffer.from(value).toString());
+    await node.journal.txn({ success: [putRecord(key, record)] });
+  }
+  return dockerRig(node);
+}
+
+test.each([
+  ["refuses a successor with other pools", { laterMs: 1, pool: "10.99.0.0/16" }, true],
+  ["refuses a successor with the same pools", { laterMs: 86_400_000 }, true],
+  ["keeps its network if the server's clock was ahead", { laterMs: 600_000 }, false],
+])("at the upgrade of its node, a Docker network of an earlier release %s", async (_, change, isRefused) => {
+  const node = await dockerNode(demo);
+  const earlier = await dockerRig(node);
+  const pool = await createNetwork(
+    earlier,
+    "n1",
+    { Pool: demo.pools[0]?.cidr },
+    { "heddle.network": "demo" },
+  );
+  const addresses = [await requestAddress(earlier, pool), await requestAddress(earlier, pool)];
+  const before = node.networks.get("demo") ?? expect.unreachable();
+  const rig = await withoutMarks(earlier);
+  node.networks.set("demo", {
+    ...before,
+    ...("pool" in change && {
+      pools: before.pools.map((each) => ({ ...each, cidr: parseCidr(change.pool) })),
+    }),
+    labels: { "heddle.io/tenant": "demo" },
+    generation: firstGeneration,
+    createdAtMs: node.clock.wallMs() + change.laterMs,
+  });
+  // The first start precedes the collector, which stores the mark.
+  for (const [at, address] of addresses.entries()) {
+    const answer = await rig.call("NetworkDriver.CreateEndpoint", endpointMessage("n1", `e${at}`, address));
+    expect(answer["Err"]).toEqual(isRefused ? expect.stringContaining("docker network rm n1") : undefined);
+    await rig.driver.collector.collectNow();
+  }
+});
+
 test.each(["this release", "an earlier release"])(
   "a Docker network of %s does not lead into the network that a tenant has under the same name later",
   async (release) => {
@@ -122,12 +165,7 @@ test.each(["this release", "an earlier release"])(
     let rig = await dockerRig(node);
     const pool = await createNetwork(rig, "n1", { Pool: demo.pools[0]?.cidr }, { "heddle.network": "demo" });
     if (release === "an earlier release") {
-      await rig.stop();
-      for (const { key, value } of (await node.journal.range("docker/")).items) {
-        const { mark: _, ...record } = JSON.parse(Buffer.from(value).toString());
-        await node.journal.txn({ success: [putRecord(key, record)] });
-      }
-      rig = await dockerRig(node);
+      rig = await withoutMarks(rig);
       await rig.driver.collector.collectNow();
     }
     const address = await requestAddress(rig, pool);

@@ -25,7 +25,7 @@ import {
   type PublishedPort,
 } from "../../../overlay/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
-import { isLeftOver, leftOverRefusal, markOf } from "../../endpoint/network-mark.ts";
+import { isLeftOver, leftOverRefusal } from "../../endpoint/network-mark.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
 import { ifnameOption } from "../registrar/facts.ts";
 import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
@@ -34,6 +34,7 @@ import type { DockerJournal } from "./journal.ts";
 import type { NetworkMessage } from "./messages.ts";
 import { isMadeName } from "./network-options.ts";
 import { isDockerOwner } from "./owners.ts";
+import { recordedMark } from "./recorded-mark.ts";
 import type { DockerEndpoint, DockerNetwork } from "./records.ts";
 
 export interface NetworkDriverOptions {
@@ -81,13 +82,14 @@ export class NetworkDriver {
     return {};
   }
 
-  /** Gives the networks of earlier releases the mark of the network that has their name now. @throws errors of the journal */
+  /** Gives the networks of earlier releases their mark. @throws errors of the journal */
   async addMarks(): Promise<void> {
     const { journal, plan } = this.#options;
     for (const { id } of journal.networks.list()) {
       const record = journal.networks.get(id);
-      const network = record && record.mark === undefined && plan.network(record.network);
-      if (network) await journal.networks.put({ ...record, mark: markOf(network) });
+      if (!record || record.mark !== undefined) continue;
+      const mark = recordedMark(journal, record, plan.network(record.network));
+      if (mark !== undefined) await journal.networks.put({ ...record, mark });
     }
   }
 
@@ -107,7 +109,8 @@ export class NetworkDriver {
   async createEndpoint(message: NetworkMessage<"CreateEndpoint">): Promise<object> {
     const { journal, plan, clock } = this.#options;
     const network = this.#network(message.NetworkID);
-    if (isLeftOver(network.mark, plan.network(network.network)))
+    const current = plan.network(network.network);
+    if (isLeftOver(recordedMark(journal, network, current), current))
       throw leftOverRefusal("docker", short(network.id), network.network);
     const { Address, AddressIPv6, MacAddress } = message.Interface;
     const addresses = [Address, AddressIPv6].filter((text) => text !== "").map(ipIn);

@@ -238,6 +238,7 @@ export {
   type SavedTenant,
   savedTenants,
   tenantsInStore,
+  tenantsOlderThan,
 } from "./snapshot/saved-owners.ts";
 export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } from "./snapshot/selection.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";

@@ -66,8 +66,8 @@ export interface RestoreRequest {
   /** Deletes the selected entries that the records lack. */
   readonly prunes: boolean;
   readonly isDryRun: boolean;
-  /** The tenants of the backup. Without them, each entry goes to the current owner of its name. */
-  readonly tenants?: readonly SavedTenant[] | undefined;
+  /** The time of the backup, and its tenants if it records them. Absent: each entry goes to the current owner of its name. */
+  readonly origin?: { readonly at: string; readonly tenants: readonly SavedTenant[] | undefined } | undefined;
 }
 
 export interface BackupBackend {
@@ -97,8 +97,8 @@ export function backupOperations(
       );
     try {
       const snapshot = await unpackUpload(call.request, bytesMax);
-      const tenants = adopts ? undefined : tenantsOf(snapshot);
-      return json(call, await backend.restore({ ...request, records: snapshot.records, tenants }));
+      const origin = adopts ? undefined : { at: snapshot.head.at, tenants: tenantsOf(snapshot) };
+      return json(call, await backend.restore({ ...request, records: snapshot.records, origin }));
     } finally {
       running.leave(tenant);
     }

@@ -100,11 +100,11 @@ export async function restoreChosen(
   return { facts: { file, ...head, dryRun, ...result }, text: restoreText(source, result, dryRun) };
 }
 
-/** An adoption omits the backup's tenants. Servers of earlier releases would refuse or ignore a parameter. */
+/** An adoption omits the backup's time and its tenants. Servers of earlier releases would refuse or ignore a parameter. */
 export function archiveOf(snapshot: Snapshot, records: Snapshot["records"], { adopt }: SelectionFlags) {
   const { datacenter, revision, at } = snapshot.head;
   return packForRestore(
-    { datacenter, revision, at, tenants: adopt ? undefined : tenantsOf(snapshot) },
+    { datacenter, revision, ...(adopt ? { at: "" } : { at, tenants: tenantsOf(snapshot) }) },
     records,
   );
 }

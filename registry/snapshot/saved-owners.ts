@@ -40,6 +40,16 @@ export function savedTenants(tenancy: Tenancy): readonly SavedTenant[] {
   }));
 }
 
+/**
+ * Stands in for the tenants of a snapshot that does not record them: a tenant that is newer than the snapshot owned nothing in it.
+ * Tenants that have been removed since stay unknown. Returns undefined if `at` is no time.
+ */
+export function tenantsOlderThan(at: string, tenancy: Tenancy): readonly SavedTenant[] | undefined {
+  const atMs = Date.parse(at);
+  if (Number.isNaN(atMs)) return undefined;
+  return savedTenants(tenancy).filter(({ createdAtMs }) => createdAtMs <= atMs);
+}
+
 /** Takes the records of a complete backup, of any release. */
 export function tenantsInStore(records: readonly SnapshotRecord[]): readonly SavedTenant[] {
   const tenants = records.flatMap(

@@ -31,6 +31,7 @@ import {
   SavedOwners,
   selectRecords,
   type TxnOperation,
+  tenantsOlderThan,
   userEntry,
 } from "../../../registry/index.ts";
 import { again, inParts, retry, type Store } from "../../../store/index.ts";
@@ -52,7 +53,7 @@ const attemptsMax = 8;
 /** @throws REGISTRY_SNAPSHOT_NO_MATCH, REGISTRY_SNAPSHOT_INVALID, REGISTRY_SNAPSHOT_BLOCKED, errors of the writers */
 export async function restoreUserData(
   options: RestoreOptions,
-  { records, selection, prunes, isDryRun, tenants }: RestoreRequest,
+  { records, selection, prunes, isDryRun, origin }: RestoreRequest,
 ): Promise<RestoreResult> {
   const { store, registry, pools } = options;
   const saved = entriesIn(selectRecords(records, selection));
@@ -61,6 +62,7 @@ export async function restoreUserData(
   await registry.barrier();
   const networks = new Set((await pools.networks()).map(({ name }) => name));
   const sets = entriesIn((await store.range(declaredSetsPrefix)).items);
+  const tenants = origin && (origin.tenants ?? tenantsOlderThan(origin.at, registry.tenancy));
   const owners = tenants && new SavedOwners(tenants, registry.tenancy, saved);
   const planner = new RestorePlanner({ registry, networks, sets, selection, prunes, owners });
   const steps = planner.plan(saved);

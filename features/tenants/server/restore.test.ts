@@ -104,6 +104,20 @@ test("a snapshot without tenants is restored by name, apart from a service in an
   expect(ofPhysics()).toEqual(["physics/pw", "physics-near", "physics/"]);
 });
 
+test.each(["/v1/heddle/restore?all", "/v1/snapshot?dc=dc1"])(
+  "a snapshot without tenants gives a later tenant its entries only with adopt, at %s",
+  async (target) => {
+    const { add, restore, value, ofPhysics } = await backedUp("lines");
+    const savedByMs = Date.now();
+    await expect.poll(Date.now).toBeGreaterThan(savedByMs);
+    await add("physics", samePool);
+    expect((await restore(target)).leftOut).toMatchObject([{ tenant: "physics", entries: 6 }]);
+    expect([ofPhysics(), value("genomics/pw")]).toEqual([[], "saved"]);
+    await restore(`${target}&adopt`);
+    expect(ofPhysics()).toHaveLength(6);
+  },
+);
+
 test("a replacement of all user data is refused if it would put a service into another tenant's pool", async () => {
   const { add, send, ofPhysics } = await backedUp("consul");
   await add("chem", samePool);

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { defineNetwork } from "../../../ipam/index.ts";
 import type { EngineNetwork } from "../../../plugins/index.ts";
-import { MemoryStore } from "../../../store/index.ts";
+import { MemoryStore, putRecord } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ManagedNetworks, managedNetworkLimits } from "./managed-networks.ts";
 import { readManaged, writeManaged } from "./record.ts";
@@ -144,6 +144,25 @@ test("the row has the plugin for Swarm until it is known to be gone, also while 
   state.isRunning = true;
   managed.noteEngine("networks");
   await expect.poll(() => managed.rows()).toEqual([]);
+});
+
+test("the note of Swarm's parts outlasts an agent of 0.9.0 that rewrites its own", async () => {
+  const { journal } = open();
+  const socketPath = "/run/docker.sock";
+  await writeManaged(journal, { socketPath, names: [], ofSwarm: ["heddle-config-shop"] });
+  await journal.txn({ success: [putRecord("docker-managed-networks", { socketPath, names: [] })] });
+  expect((await readManaged(journal))?.ofSwarm).toEqual(["heddle-config-shop"]);
+});
+
+test("the row keeps a problem while the agent works on another change", async () => {
+  const { managed, state, noteView } = open();
+  state.refusal = "plugin not found";
+  await noteView();
+  state.desired = [shop, defineNetwork({ name: "lab", pools: [{ cidr: "10.51.0.0/16" }], docker: true }, 0)];
+  managed.noteView();
+  expect(managed.rows()).toMatchObject([
+    { state: "degraded", problems: [{ code: "docker-network-refused" }] },
+  ]);
 });
 
 test("a wait lasts until the fabric's status has lost a solved problem", async () => {

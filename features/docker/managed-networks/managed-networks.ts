@@ -174,7 +174,8 @@ export class ManagedNetworks {
       ...(this.#hasSwarmPlugin && { swarmPlugin: swarmDriverName }),
     };
     const more = Object.keys(details).length > 0 && { details };
-    if (this.#attempted !== this.#requested)
+    // A known problem stays during a pass. The status of the fabric would otherwise show a lasting one without its fix.
+    if (this.#attempted !== this.#requested && problems.length === 0)
       return [{ name, state: "starting", summary: "asking Docker", ...more }];
     const listed = names.length > 0 ? [`${count(names.length, "network")}: ${someOf(names)}`] : [];
     const notes = this.#hasEngine ? remarks : ["no Docker Engine runs"];

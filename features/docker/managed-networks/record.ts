@@ -1,8 +1,10 @@
 /** The journal's note of the Docker networks that this agent manages. It tells the next start and the purge to look for them. */
-import { readJson, writeJson } from "../../../daemon/agent/index.ts";
-import type { Store } from "../../../store/index.ts";
+import { readJson } from "../../../daemon/agent/index.ts";
+import { putRecord, type Store } from "../../../store/index.ts";
 
 const key = "docker-managed-networks";
+/** Release 0.9.0 rewrites the other record without the fields that it does not know. */
+const swarmKey = "docker-swarm-parts";
 
 export interface ManagedRecord {
   /** The engine's socket. */
@@ -16,9 +18,13 @@ export interface ManagedRecord {
 /** Undefined if the agent manages none. */
 export async function readManaged(journal: Store): Promise<ManagedRecord | undefined> {
   const record = await readJson<ManagedRecord>(journal, key);
-  return record?.names.length || record?.ofSwarm?.length ? record : undefined;
+  const ofSwarm = (await readJson<readonly string[]>(journal, swarmKey)) ?? [];
+  return record && record.names.length + ofSwarm.length > 0 ? { ...record, ofSwarm } : undefined;
 }
 
-export function writeManaged(journal: Store, record: ManagedRecord): Promise<void> {
-  return writeJson(journal, key, record);
+export async function writeManaged(
+  journal: Store,
+  { ofSwarm = [], ...record }: ManagedRecord,
+): Promise<void> {
+  await journal.txn({ success: [putRecord(key, record), putRecord(swarmKey, ofSwarm)] });
 }

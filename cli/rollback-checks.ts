@@ -12,6 +12,7 @@ import {
   memberDirectory,
   type RunningProcess,
   remainsFor,
+  rollbackWarnings,
 } from "../daemon/index.ts";
 import { readMarker } from "../store/index.ts";
 import { configFileOf } from "./config/configured.ts";
@@ -74,6 +75,7 @@ async function assertNothingIsLost(
   });
   for (let waitedMs = 0; ; waitedMs += pollMs) {
     const statuses = await Promise.all(clients.map((client) => client.status()));
+    if (waitedMs === 0) for (const warning of rollbackWarnings(target, statuses)) note(warning);
     try {
       assertMayRollBack(target, statuses);
     } catch (error) {

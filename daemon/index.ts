@@ -14,7 +14,7 @@ export {
 export type { NodePath } from "./agent/dataplane/node-paths.ts";
 export { forgetForwardingMark, journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
-export { assertMayRollBack, remainsFor } from "./agent/node/rollback.ts";
+export { assertMayRollBack, remainsFor, rollbackWarnings } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { crashNotes, endedProcesses } from "./process/faults/crash-problems.ts";
 export { removeCrashRecords } from "./process/faults/crash-record.ts";

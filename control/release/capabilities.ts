@@ -54,7 +54,9 @@ export interface FabricUse {
   readonly hasTenants?: boolean;
   /** The names of the tenants. */
   readonly tenants?: readonly string[];
-  /** The IDs of the tenants' tokens that a policy restricts, or `ID` for a token that a tenant is about to create. */
+  /** True if a valid token is read-only, or a tenant has created it. */
+  readonly hasTeamTokens?: boolean;
+  /** The IDs of the tenants' tokens that a policy restricts. */
   readonly narrowedTokens?: readonly string[];
   /** The roles and binding rules through which a login gets such a token. */
   readonly narrowedLogins?: { readonly roles: readonly string[]; readonly rules: readonly string[] };
@@ -188,6 +190,12 @@ const features = {
     since: "0.10.0",
     isUsed: ({ narrowedTokens = [], narrowedLogins: logins }) =>
       !!(narrowedTokens.length || logins?.roles.length || logins?.rules.length),
+    isServerOnly: true,
+  },
+  "team-tokens": {
+    title: "the tokens that tenants create",
+    since: "0.10.0",
+    isUsed: (use) => use.hasTeamTokens,
     isServerOnly: true,
   },
   "node-host-names": {

@@ -33,6 +33,8 @@ type Undo = (use: FabricUse, feature: Capability) => readonly string[];
 interface WayBack {
   /** `needless`: the earlier release loses no packet, whether the feature is on or not. */
   readonly undo: Undo | "needless";
+  /** The effect of a rollback while a feature without steps is in use. It completes "release 0.9.0". */
+  readonly warning?: string;
   /** Keys of the configuration file, with which the earlier release refuses to start. */
   readonly keys?: readonly string[];
   /** Commands and options that turn it on. Only those since 0.9.0 are listed. */
@@ -153,6 +155,12 @@ const ofCapabilities = {
       ...narrowedTokens.map((id) => command("acl token rm", id)),
       ...(logins?.roles ?? []).map((name) => command("acl role rm", name)),
     ],
+  },
+  /** The only step would be to revoke them, which has the same effect, and for good. */
+  "team-tokens": {
+    undo: "needless",
+    warning:
+      "grants nothing to the tokens that tenants have created, nor to read-only ones; give their users other tokens until the next upgrade",
   },
   /** An earlier release would return the node and its services without an address. */
   "node-host-names": {

@@ -23,6 +23,7 @@ import {
   encryptionKey,
   encryptionOf,
   hasPublicAddress,
+  isValidToken,
   narrowedLogins,
   narrowedTokens,
   type RegistryReads,
@@ -130,7 +131,14 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
   return [...components];
 }
 
-async function readUse({ registry, writer, pools, federation, store }: FabricParts): Promise<FabricUse> {
+async function readUse({
+  registry,
+  writer,
+  pools,
+  federation,
+  store,
+  clock,
+}: FabricParts): Promise<FabricUse> {
   const [networks, peers, relays, gateways, encryption, ephemeralTokens, routes] = await Promise.all([
     pools.networks(),
     store.range(bgpPeersPrefix, { limit: bgpLimits.peersMax }),
@@ -157,6 +165,9 @@ async function readUse({ registry, writer, pools, federation, store }: FabricPar
       registry.nodes().some(({ fabric }) => hasPublicAddress(fabric)),
     hasTenants: registry.acl.tenants.size > 0,
     tenants: [...registry.acl.tenants.keys()],
+    hasTeamTokens: registry.acl.tokens
+      .list()
+      .some((each) => each.team && isValidToken(each, registry.acl, clock)),
     narrowedTokens: [...narrowedTokens(registry.acl)],
     narrowedLogins: narrowedLogins(registry.acl),
     hasLinks: federation.linked().length > 0,

@@ -71,9 +71,9 @@ test("the table names only settings that exist", () => {
   ]);
 });
 
-test("a capability has steps exactly if the status can report it as used", () => {
+test("a capability has steps or a warning exactly if the status can report it as used", () => {
   const differing = capabilities.filter(
-    (each) => (waysBack[each].undo === "needless") === !!featureOf(each).isUsed,
+    (each) => (waysBack[each].undo === "needless" && !waysBack[each].warning) === !!featureOf(each).isUsed,
   );
   // Only a request uses these.
   expect(differing).toEqual(["lease-lengths", "consul-move"]);

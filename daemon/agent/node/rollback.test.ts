@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { ProcessStatus } from "../../../api/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
-import { assertMayRollBack, remainsFor } from "./rollback.ts";
+import { assertMayRollBack, remainsFor, rollbackWarnings } from "./rollback.ts";
 
 function statusWith(use: FabricUse): ProcessStatus[] {
   const process = { mode: "agent", version: "0.3.0", node: "h1", datacenter: "dc1", startedAtMs: 0 } as const;
@@ -79,4 +79,11 @@ test("a rollback to a release without networks for Swarm waits while Docker has 
     "still has their plugin",
   );
   expect(remainsFor("0.9.0", withRow({}))).toBeUndefined();
+});
+
+test("the tokens of a team cause a warning, and do not refuse a rollback", () => {
+  const statuses = statusWith({ hasTenants: true, hasTeamTokens: true });
+  expect(() => assertMayRollBack("0.9.0", statuses)).not.toThrow();
+  expect(rollbackWarnings("0.9.0", statuses)).toEqual([expect.stringContaining("0.9.0 grants nothing")]);
+  expect(rollbackWarnings("0.9.0", statusWith({ hasTenants: true }))).toEqual([]);
 });

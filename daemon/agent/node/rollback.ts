@@ -11,6 +11,7 @@ import {
   featureOf,
   type RollbackTarget,
   releaseLacks,
+  waysBack,
 } from "../../../control/index.ts";
 import { type ReleaseDetails, releasesName } from "../../process/release-component.ts";
 
@@ -26,9 +27,7 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
       `roll back to ${target}: no running process of this release reports the features in use; start it, or add --force`,
     );
   }
-  const lost = capabilities.filter(
-    (each) => releaseLacks(target, each) && reports.some(({ inUse }) => inUse?.includes(each)),
-  );
+  const lost = lostCapabilities(target, statuses).filter((each) => waysBack[each].undo !== "needless");
   const obstacles = [
     ...(releaseLacks(target, "followed-address") ? addressObstacle(statuses) : []),
     ...(lost.length > 0 ? [featureObstacle(lost, reports)] : []),
@@ -41,6 +40,20 @@ export function assertMayRollBack(target: RollbackTarget, statuses: readonly Pro
       fix: `first ${obstacles.map(({ fix }) => fix).join("; then ")}; or add --force`,
       details: { capabilities: lost, steps: obstacles.flatMap(({ steps = [] }) => steps) },
     },
+  );
+}
+
+/** Returns the effects of the features in use that do not refuse the rollback. */
+export function rollbackWarnings(target: RollbackTarget, statuses: readonly ProcessStatus[]): string[] {
+  return lostCapabilities(target, statuses)
+    .flatMap((each) => waysBack[each].warning ?? [])
+    .map((warning) => `release ${target} ${warning}`);
+}
+
+function lostCapabilities(target: RollbackTarget, statuses: readonly ProcessStatus[]): Capability[] {
+  const reports = detailsOf<ReleaseDetails>(statuses, releasesName);
+  return capabilities.filter(
+    (each) => releaseLacks(target, each) && reports.some(({ inUse }) => inUse?.includes(each)),
   );
 }
 

@@ -67,7 +67,7 @@ export class TenantTokens {
         ...(creator && { creator: { id: creator.id, createdAtMs: creator.createdAtMs } }),
       };
       const isOfTeam = readOnly || creator !== undefined;
-      if (isOfTeam) assertFabricOffers(registry, action, { narrowedTokens: ["ID"] });
+      if (isOfTeam) assertFabricOffers(registry, action, { hasTeamTokens: true });
       const record = knownTenant(action, tenant, registry.acl.tenants);
       assertQuota(action, record, "tokens", countedTokens(registry.acl, clock, tenant) + 1);
       const expiresAtMs = Math.min(

@@ -50,6 +50,20 @@ test("the restore of an older record accepts nothing, and the next word of the o
   expect(exits.wayTo(range)?.problem).toBeUndefined();
 });
 
+test("a bridge with only guests serves a range from the start, but replaces no other way", () => {
+  const guests = new Map([
+    [range, { link: "br0", isDefaultRoute: false, reachesOnlyGuests: true, parts: [] }],
+  ]);
+  const exits = new Exits([]);
+  exits.follow([route], found(true));
+  exits.follow([route], guests);
+  expect(exits.wayTo(range)).toMatchObject(lostRoute);
+  exits.follow([route], found(true));
+  expect(exits.wayTo(range)?.problem).toBeUndefined();
+  for (const _ of ["accepted", "kept"]) exits.follow([{ ...route, waysAcceptedAtMs: 2 }], guests);
+  expect(exits.wayTo(range)?.problem).toBeUndefined();
+});
+
 test("a gateway fails with the link to a part of its range, and returns with it", () => {
   const exits = new Exits([]);
   exits.follow([route], found(true, "eth1", "eth2"));

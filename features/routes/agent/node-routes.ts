@@ -142,7 +142,7 @@ export class NodeRoutes {
     this.#rounds = runner("probe the gateways of routes", () => this.#round());
     this.#hostReader = runner("read the host's ways to routed ranges", () => this.#readHost());
     this.#finisher = runner("finish a change of routes", () => this.#finish());
-    const events = kernel.events(["link", "address", "route"], this.#ending.signal);
+    const events = kernel.events(["link", "address", "route", "sysctl"], this.#ending.signal);
     forEachEvent("watch the host's ways to routed ranges", events, () => {
       if (this.#involvements.length > 0) this.#hostReader.requestIn(routeLimits.gatewayRoundMs);
     });

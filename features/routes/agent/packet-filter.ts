@@ -11,7 +11,7 @@
  * Cost: two more base chains that every packet of a tunnel meets, and about five set lookups per forwarded packet.
  */
 import { hash } from "node:crypto";
-import { type Cidr, cidrFamily, type Family } from "../../../base/addr/index.ts";
+import { type Cidr, cidrFamily, type Family, type Ip } from "../../../base/addr/index.ts";
 import {
   hostPrefix,
   type NftObject,
@@ -84,6 +84,7 @@ export function withRouteRules(routing: Routing, table: readonly NftObject[]): N
     ...arrivalRules(routing, used, chains),
     ...publishedPortRules(routing, used),
     ...forwardRules(used),
+    ...used.flatMap(errorRules),
     ...markRules(used),
     ...natRules(routing, used),
     ...hostRules(used),
@@ -355,6 +356,28 @@ function exceptions({ family, ip }: Terms): NftObject[] {
   );
 }
 
+/**
+ * A client's WireGuard accepts from a gateway only the range and the gateway's addresses in the fabric. It would drop the ICMP errors
+ * of the routers before the range, which path MTU discovery needs, so they get the address that the client has dialled.
+ */
+function errorRules({ family, ip, routes }: Terms): NftObject[] {
+  if (!routes.some(({ role }) => role === "exit")) return [];
+  const isError =
+    family === 4
+      ? match("==", field("icmp", "type"), "destination-unreachable")
+      : match("==", field("icmpv6", "type"), { set: ["destination-unreachable", "packet-too-big"] });
+  return ["forward", "output"].map((name) =>
+    rule(
+      name,
+      isError,
+      isReply,
+      link("oifname", "==", wireguard),
+      match("==", dialled(ip), `@routes_ranges${family}`),
+      { mangle: { key: field(ip, "saddr"), value: dialled(ip) } },
+    ),
+  );
+}
+
 /** The chain `sources` follows destination NAT, so a reply has its client's address there. */
 function markRules(used: readonly Terms[]): NftObject[] {
   const toOtherNode = match("!=", { fib: { result: "oifname", flags: ["daddr"] } }, `${hostPrefix}*`);
@@ -377,26 +400,45 @@ function markRules(used: readonly Terms[]): NftObject[] {
   );
 }
 
+/** Returns the statement of source NAT with these ports and flags. */
+type Translate = (options?: object) => NftObject;
+
+const masquerading: Translate = (options) => ({ masquerade: options ?? null });
+
+function translationsOf({ translations }: NodeRoute, { ip, inRange }: Pick<Terms, "ip" | "inRange">) {
+  const from =
+    (addr: Ip): Translate =>
+    (options) => ({ snat: { family: ip, addr, ...options } });
+  return translations.map(({ to, link: name, source, isPinned }) => ({
+    matches: [inRange("daddr", to), link("oifname", "==", name)],
+    translate: isPinned && source ? from(source) : masquerading,
+  }));
+}
+
 function natRules({ own }: Routing, used: readonly Terms[]): NftObject[] {
   const name = "routes_nat";
   const masquerade = "routes_masquerade";
   const random = { flags: "fully-random" };
   const protocol = (each: string) => match("==", { meta: { key: "l4proto" } }, each);
   // For the choice of random ports, see overlay/nft/ruleset.ts.
-  const ways: readonly Statements[] = [
-    [protocol("tcp"), { masquerade: { port: unprivilegedPorts, ...random } }],
-    [
-      match("==", field("udp", "sport"), "@own_ports"),
-      { masquerade: { port: unprivilegedPorts, ...random } },
-    ],
-    ...["udp", "sctp"].map((each) => [protocol(each), { masquerade: { port: unprivilegedPorts } }]),
-    [{ masquerade: null }],
+  const ways = (translate: Translate): Statements[] => [
+    [protocol("tcp"), translate({ port: unprivilegedPorts, ...random })],
+    [match("==", field("udp", "sport"), "@own_ports"), translate({ port: unprivilegedPorts, ...random })],
+    ...["udp", "sctp"].map((each) => [protocol(each), translate({ port: unprivilegedPorts })]),
+    [translate()],
   ];
   const toMasquerade = { goto: { target: masquerade } };
   return [
     chain(name, "nat", "postrouting", priorities.nat),
     plainChain(masquerade),
-    ...ways.map((way) => rule(masquerade, ...way)),
+    ...used.flatMap((terms) =>
+      terms.routes
+        .flatMap((route) => translationsOf(route, terms))
+        .flatMap(({ matches, translate }) =>
+          ways(translate).map((way) => rule(masquerade, ...matches, ...way)),
+        ),
+    ),
+    ...ways(masquerading).map((way) => rule(masquerade, ...way)),
     ...used.flatMap(({ family, ip, inSet, inRange, routes, admittedBy }) => [
       rule(name, inSet("daddr", "routes_captured"), toTunnel, isLocal("saddr"), {
         snat: { family: ip, addr: own[family] },
@@ -408,7 +450,16 @@ function natRules({ own }: Routing, used: readonly Terms[]): NftObject[] {
       ...routes
         .filter(({ role }) => role === "exit")
         .flatMap((route) => [
-          rule(name, ...admittedBy(route), inRange("saddr", transitRanges[family]), { masquerade: null }),
+          ...[...translationsOf(route, { ip, inRange }), { matches: [], translate: masquerading }].map(
+            ({ matches, translate }) =>
+              rule(
+                name,
+                ...admittedBy(route),
+                inRange("saddr", transitRanges[family]),
+                ...matches,
+                translate(),
+              ),
+          ),
           rule(name, ...admittedBy(route), toMasquerade),
           // The gateway's other containers share its address, and must not pass for its root either.
           rule(

@@ -68,7 +68,7 @@ function gatewayProblems(state: RouteState): Problem[] {
 function exitProblems(self: string, { route: { range, via }, way }: RouteState): Problem[] {
   if (way?.problem === undefined) return [];
   const update = `heddle route update ${shellWord(range)} --via ${via.map(shellWord).join(" ")}`;
-  const accept = way.isLost ? `, or accept the default route with \`${update}\`` : "";
+  const accept = way.isLost ? `, or accept its current routes with \`${update}\`` : "";
   const summary = `gateway ${self} of the route ${range} ${way.problem}`;
   return [{ code: "gateway-without-exit", summary, fix: `restore that link or route of the host${accept}` }];
 }

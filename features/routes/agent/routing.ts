@@ -10,7 +10,7 @@ import { backendOf } from "../../../overlay/index.ts";
 import type { FabricIdentity } from "../../../registry/index.ts";
 import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyLostGateway } from "../route.ts";
 import type { TransitAddress } from "../transit-addresses.ts";
-import type { ExitGuard, HostWays, Way } from "./host-ways.ts";
+import type { ExitGuard, HostWays, Way, WayPart } from "./host-ways.ts";
 import { rangeWithout } from "./range-without.ts";
 
 /** A route in which this node takes part. */
@@ -32,6 +32,8 @@ export interface NodeRoute {
   readonly gateway?: string | undefined;
   /** On an exit: the only links by which the packets may leave. Absent: any. */
   readonly guard?: ExitGuard | undefined;
+  /** On an exit: the source addresses, if masquerading would choose others than the host's routes. */
+  readonly translations: readonly WayPart[];
   /** On an exit: the bridges that the tunnels' packets may enter. Any other has guests, which the range covers only by chance. */
   readonly openBridges: readonly string[];
   /** On a gateway: a firewall of the host seems to drop the packets, so its answers send the clients to a spare. */
@@ -167,6 +169,7 @@ function nodeRoute(involvement: Involvement, input: RoutingInput): NodeRoute {
     role,
     gateway: role === "exit" ? undefined : chosen,
     guard: way?.guard,
+    translations: (way?.problem === undefined && way?.translations) || [],
     openBridges:
       way && way.problem === undefined ? [...new Set([way.link, ...input.host.bridges.toLans])] : [],
     isBlocked: input.blocked.includes(range),

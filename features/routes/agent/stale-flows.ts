@@ -27,8 +27,11 @@ export function isStaleFlow({ original, reply }: Flow, routing: Routing, owners:
   if (owners.hostAddresses.has(client))
     return has(route?.captured, server) !== (reply.destination === routing.own[family]);
   const isTranslated = reply.destination !== client;
-  if (route && (has(route.pools, client) || has(route.hosts, client)))
-    return route.role === "exit" ? !isTranslated && !owners.hostAddresses.has(server) : isTranslated;
+  if (route && (has(route.pools, client) || has(route.hosts, client))) {
+    if (route.role !== "exit") return isTranslated;
+    // Linux ends only masqueraded flows when their address is removed.
+    return !owners.hostAddresses.has(isTranslated ? reply.destination : server);
+  }
   if (cidrContains(transitRanges[family], client)) return true;
   // A container of this node that is masqueraded here needs no route.
   return retired.some(({ pools }) => has(pools, client)) && !(isTranslated && has(owners.blocks, client));

@@ -232,7 +232,7 @@ async function main(): Promise<number> {
 function usage(): number {
   const names = Object.entries(benches).map(([name, { title, options = {} }]) =>
     [
-      `  ${name.padEnd(10)}${title}`,
+      `  ${name.padEnd(12)} ${title}`,
       ...Object.entries(options).map(([key, value]) => `--${key} ${value}`),
     ].join(" "),
   );

@@ -309,3 +309,14 @@ describe("the checks", () => {
     expect(reports.find(({ name }) => name === "disk")).toMatchObject({ state: "ok" });
   });
 });
+
+test("a socket that Heddle opens while ss runs is no other program's", async () => {
+  const socket = "udp UNCONN 0 0 169.254.1.1:53 0.0.0.0:*";
+  const problemsWith = (...outputs: string[]) => {
+    const run: HostView["run"] = async (command) =>
+      command[0] === "ss" ? outputs.shift() : hostOf({}).run(command);
+    return problems({ more: { run }, uses: { pids: [7] } });
+  };
+  expect(await problemsWith(socket, `${socket} users:(("heddle up",pid=7,fd=4))`)).toEqual([]);
+  expect(await problemsWith(socket, socket)).toEqual([expect.stringContaining("another program listens")]);
+});

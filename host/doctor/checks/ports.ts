@@ -1,7 +1,9 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
+import { isDeepStrictEqual } from "node:util";
 import { type Ip, isIp, joinHostPort, parseIp } from "../../../base/addr/index.ts";
 import { shownName } from "../../../base/text/index.ts";
 import type { Check, Finding } from "../check.ts";
+import type { HostView } from "../host-view.ts";
 import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
 
@@ -24,8 +26,7 @@ export const ports: Check<readonly Listener[]> = {
   code: "host-ports",
   needsRoot: true,
   read: async (host) => {
-    const text = await host.run(["ss", "-Hlntup"]);
-    const listeners = text?.split("\n").flatMap(listenerOf);
+    const listeners = await readListeners(host);
     const isInTheWay = ({ address, port, program }: Listener) =>
       port === containerDns.port &&
       ["*", containerDns.ip].includes(address) &&
@@ -54,6 +55,20 @@ export const ports: Check<readonly Listener[]> = {
 };
 
 const anyAddress = "0.0.0.0";
+
+/**
+ * ss lists the processes before the sockets, so a socket that a starting Heddle opens in between has no program. Such a listener
+ * counts only if a second run has it too. The kernel's tunnels never have a program, and cause no second run.
+ */
+async function readListeners(host: HostView): Promise<Listener[] | undefined> {
+  const list = async () => (await host.run(["ss", "-Hlntup"]))?.split("\n").flatMap(listenerOf);
+  const first = await list();
+  const nameless = first?.filter(({ program }) => program === undefined) ?? [];
+  if (!nameless.some(({ protocol, port }) => protocol === "tcp" || port === containerDns.port)) return first;
+  return (await list())?.filter(
+    (each) => each.program !== undefined || nameless.some((earlier) => isDeepStrictEqual(earlier, each)),
+  );
+}
 
 /** Returns the ports that must be free. The kernel shares the VXLAN port among devices, but not with a program. */
 function requiredPorts({ listens, vxlanPort, wireguard }: HostUses): readonly ListenAddress[] {

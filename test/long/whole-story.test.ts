@@ -171,18 +171,22 @@ async function addTenants(): Promise<void> {
   await site.run("host1", "heddle route update 10.0.5.0/24 --network physics genomics");
   clients = [...clients, unrouted];
   await endStep("the second tenant's route", (client) => (client === unrouted ? any : 0));
-  expectTenantsApart();
+  await expectTenantsApart();
 }
 
 /** Each tenant has only ever got its own page, and neither finds nor reaches the containers that the other one reaches. */
-function expectTenantsApart(): void {
+async function expectTenantsApart(): Promise<void> {
   const worker = machine("spot1");
   const succeeds = (tenant: string, command: string) =>
     worker.tryRun(["sh", "-c", `docker exec $(docker ps -qf name=${tenant}_calls) ${command}`]).status === 0;
   for (const owner of tenants) {
     expect(new Set(traffic.answers(`${owner}-calls on spot1`))).toEqual(new Set([owner]));
-    const addresses = worker.sh(`dig +short @127.0.0.1 -p 8600 ${owner}-api.service.consul`).split("\n");
-    expect(addresses).toHaveLength(3);
+    // Swarm counts a task as running before its agent has registered it.
+    const addresses = await waitFor(`the three tasks of ${owner}`, () => {
+      const found = worker.sh(`dig +short @127.0.0.1 -p 8600 ${owner}-api.service.consul`).split("\n");
+      expect(found).toHaveLength(3);
+      return found;
+    });
     const attempts = [
       `nslookup -type=a ${owner}_api.${owner}.docker.heddle.`,
       ...addresses.map((address) => `wget -T 2 -qO- http://${address}`),
@@ -238,7 +242,7 @@ async function rebootAll(): Promise<void> {
   await Promise.all(all.map((each) => site.machines.powerOn(each)));
   await allIsWell();
   await endStep("the reboot", () => any);
-  expectTenantsApart();
+  await expectTenantsApart();
   expect(machine("host3").sh("heddle kv get physics/app/color")).toBe("blue");
   expect(machine("host3").sh("heddle node ls")).toMatch(/^spot1 +yes \(ephemeral\)/m);
   // The return to the preferred gateway ends the open connections.

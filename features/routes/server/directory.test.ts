@@ -190,6 +190,22 @@ test("a declaration creates, restores, widens and removes a route", async () => 
   expect(await routes.list()).toEqual([]);
 });
 
+test("a declared route is restricted and restored while a gateway is gone, and a node runs an earlier release", async () => {
+  const { routes, apply, restorer, writer, join } = await open();
+  const declared = (nodes: boolean, via = ["s1", "s2"]) => ({
+    set: "site",
+    routes: [{ ...lan, via, nodes }],
+  });
+  await apply(declared(true));
+  await writer.removeNode("s1");
+  await apply(declared(false));
+  await routes.update(lan.range, { nodes: true });
+  await join("old", { release: earlier });
+  await restorer.check();
+  expect(await routes.get(lan.range)).toMatchObject({ nodes: false });
+  await expect(apply(declared(false, ["s2", "nobody"]))).rejects.toThrow("is not in the fabric");
+});
+
 test("a tenant's machine gets only the routes of its own networks, and never for its host", () => {
   const networks = ["physics", "genomics"].map((name) => ({
     name,

@@ -56,7 +56,12 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   /** Returns the form that plans compare and show. Default: the spec without its name. */
   show?(spec: Spec): object;
   /** Throws if the member cannot be written. `after` returns the specs of a section as they are after the apply. */
-  check?(spec: Spec, after: <Other>(section: Section) => Promise<readonly Other[]>, adopts: boolean): unknown;
+  check?(
+    spec: Spec,
+    after: <Other>(section: Section) => Promise<readonly Other[]>,
+    adopts: boolean,
+    before: Spec | undefined,
+  ): unknown;
   /** Throws if the member is in use. Only an apply removes a member of such a kind, even to replace it. */
   checkRemoval?(name: string, isLeaving: (title: string, name: string) => boolean): Promise<void>;
   /** Whether a change needs a removal. Such kinds are removed before anything is written, to free what they hold. */

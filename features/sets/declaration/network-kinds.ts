@@ -186,8 +186,11 @@ export function routeKind({ routes }: DeclarationHost): Kind<Entry<"routes">, Ro
     },
     read: async () => byName(await routes.specs(), ({ range }) => range),
     show: ({ range: _, ...rest }) => rest,
-    check: async (spec, after) =>
-      routes.check(spec, await after<Network>("networks"), await after<RouteSpec>("routes")),
+    check: async (spec, after, _adopts, current) =>
+      routes.check(spec, await after<Network>("networks"), await after<RouteSpec>("routes"), {
+        current,
+        keptGateways: current?.via ?? [],
+      }),
     // A route that leaves must free its range before an overlapping one is written.
     replaces: () => false,
     put: (spec) => routes.put(spec),

@@ -163,7 +163,7 @@ export class Planner {
       const { kind, member, action } = change;
       try {
         if (isWritten(change) || (losesNetwork && action !== "remove"))
-          await kind.check?.(member.spec, after as never, adopts);
+          await kind.check?.(member.spec, after as never, adopts, change.before);
         if (action === "remove" || action === "replace") await kind.checkRemoval?.(member.name, isLeaving);
       } catch (error) {
         if (!isFabricError(error) || error.code.startsWith("STORE_")) throw error;

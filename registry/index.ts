@@ -246,6 +246,7 @@ export { withNames } from "./snapshot/snapshot-writer.ts";
 export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export type { AdmittedSync } from "./tenancy/admit-sync.ts";
 export type { Growth } from "./tenancy/growth.ts";
+export { type DeclaredMember, tenantsOfMember } from "./tenancy/member-tenants.ts";
 export { type Openings, tenantOpenings } from "./tenancy/openings.ts";
 export { assertTenantRegistrations, ServiceQuotas } from "./tenancy/service-quotas.ts";
 export {

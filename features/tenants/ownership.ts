@@ -201,7 +201,7 @@ export const ownedKinds = [
     holdings: ["export"],
   },
   {
-    what: "a network policy or an ACL policy of the operator that names a tenant",
+    what: "a network policy, an ACL policy or a set of the operator that names a tenant",
     owner: "the operator",
     seenBy: "no tenant",
     atEnd:

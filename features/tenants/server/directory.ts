@@ -12,6 +12,7 @@ import {
   tenantLabel,
   tenantNameGrammar,
   tenantOfNetwork,
+  tenantOfNetworkName,
   tenantsPrefix,
 } from "../../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
@@ -24,6 +25,7 @@ import {
   type Rights,
   rulesBesideComputedRole,
   rulesThatCompute,
+  tenantsOfMember,
   tenantTemplate,
   tenantUses,
   tokensWithRightsOn,
@@ -155,7 +157,8 @@ export class TenantDirectory {
       .filter((policy) => !policy.origin && namesTenant(policy, name))
       .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
     const rules = adopt ? [] : rulesThatCompute(name, registry.acl).map(({ id }) => id);
-    if (taken.length + readers.length + policies.length + rules.length === 0) return acl;
+    const declared = adopt ? [] : await this.#declaredFor(name);
+    if (taken.length + readers.length + policies.length + rules.length + declared.length === 0) return acl;
     const listed = taken
       .map(({ kind, count: n, names }) => `${count(n, kind)} (${someOf(names, 2, n)})`)
       .join(", ");
@@ -172,6 +175,7 @@ export class TenantDirectory {
             `${count(policies.length, "policy", "policies")} (${someOf(policies, 2)}) would admit its containers`,
           ]
         : []),
+      ...(declared.length > 0 ? [`it would get what sets declare for its names: ${someOf(declared)}`] : []),
     ];
     throw new FabricError(
       "TENANT_NAMES_TAKEN",
@@ -235,6 +239,22 @@ export class TenantDirectory {
     await removeKeys(this.#sources, name);
     await this.#forget(name, createdAtMs);
     return removed;
+  }
+
+  /** Returns the members of sets that a new tenant would get. There are none if a set declares the tenant, and so means this one. */
+  async #declaredFor(name: string): Promise<string[]> {
+    const { registry, sets } = this.#sources;
+    const members = [...((await sets()?.read()) ?? [])].flatMap(([set, stored]) =>
+      stored.members.map((member) => ({ set, ...member })),
+    );
+    if (members.some((member) => member.section === "tenants" && member.name === name)) return [];
+    const tenants = new Set([name]);
+    const existing = new Set(registry.tenancy.networks.map((network) => network.name));
+    const ofNetwork = (network: string) =>
+      existing.has(network) ? undefined : tenantOfNetworkName(network, tenants);
+    return members
+      .filter((member) => tenantsOfMember(member, tenants, ofNetwork).includes(name))
+      .map((member) => `${member.name} in ${member.section} of set ${member.set}`);
   }
 
   async #usersOf(network: string): Promise<Holdings> {

@@ -3,7 +3,7 @@ import type { ServerBackends } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { CertificateIssuer, Federation } from "../../../control/index.ts";
 import type { NodeReports, ServerWatch, templatesOf } from "../../../daemon/server/index.ts";
-import type { PublicAddressBook } from "../../../registry/index.ts";
+import type { DeclaredMember, PublicAddressBook } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
@@ -11,11 +11,15 @@ import type { FailingAddresses } from "../../public-addresses/server/part.ts";
 
 export interface DeclaredSets {
   list(): Promise<readonly { readonly name: string }[]>;
-  /** Returns each set by its name, with its problem and the token that applied it. */
+  /** Returns each set by its name, with its members, its problem and the token that applied it. */
   read(): Promise<
     ReadonlyMap<
       string,
-      { readonly accessor: string; readonly currentReport: { readonly problem?: string | undefined } }
+      {
+        readonly accessor: string;
+        readonly members: readonly DeclaredMember[];
+        readonly currentReport: { readonly problem?: string | undefined };
+      }
     >
   >;
   /** Deletes the set, and leaves its members. */

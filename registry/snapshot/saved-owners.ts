@@ -3,17 +3,20 @@
  * one more owner, and a successor as another one than its predecessor. Pure.
  *
  * Always holds: if the backup has such an entry, the restore neither writes nor deletes it, nor any other lasting entry of that tenant's name.
+ * A set with such a member is left alone as a whole, because the servers would write that member.
  */
 import {
   identityOf,
   readTenant,
   Tenancy,
+  type TenantNames,
   tenantOfKey,
   tenantOfName,
   tenantsPrefix,
 } from "../../base/tenancy/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
 import { parseKey } from "../keys.ts";
+import { tenantsOfMember } from "../tenancy/member-tenants.ts";
 import { decodeNetwork } from "../tenancy/tenancy-state.ts";
 import { nodeOf, type SnapshotRecord } from "./snapshot-records.ts";
 import { entriesIn, type UserEntry } from "./user-entries.ts";
@@ -65,12 +68,20 @@ export function leftOutText({ entries, reason }: LeftOut): string {
   return `left out ${count(entries, "entry", "entries")}: ${reason}`;
 }
 
+/** Returns the owners of some names among these tenants, always in the same order. */
+type OwnersOf = (
+  tenants: TenantNames,
+  ofNetwork: (network: string) => string | undefined,
+) => readonly (string | undefined)[];
+
 export class SavedOwners {
   readonly #saved: ReadonlyMap<string, SavedTenant>;
   readonly #networks: ReadonlyMap<string, string>;
   readonly #tenancy: Tenancy;
   /** The number of the backup's entries that would change their owner, by tenant. */
   readonly #counts = new Map<string, number>();
+  /** The operator's sets of the backup that have a member whose owner would change, each with that tenant. */
+  readonly #sets = new Map<string, string>();
 
   /** `entries` are the chosen ones of the backup. */
   constructor(saved: readonly SavedTenant[], tenancy: Tenancy, entries: readonly UserEntry[]) {
@@ -80,18 +91,24 @@ export class SavedOwners {
     );
     this.#tenancy = tenancy;
     for (const entry of entries) {
-      const tenant = this.#changedTenantOf(entry);
+      const tenant = this.#changedTenantOf(entry) ?? this.#noteSet(entry);
       if (tenant !== undefined) this.#counts.set(tenant, (this.#counts.get(tenant) ?? 0) + 1);
     }
   }
 
   get leftOut(): readonly LeftOut[] {
-    return [...this.#counts].map(([tenant, entries]) => ({ tenant, entries, reason: this.#reason(tenant) }));
+    return [...this.#counts].map(([tenant, entries]) => {
+      const sets = [...this.#sets].flatMap(([set, concerned]) => (concerned === tenant ? set : []));
+      const ofSets =
+        sets.length > 0 ? `. That includes all of set ${someOf(sets)}, which names the tenant` : "";
+      return { tenant, entries, reason: this.#reason(tenant) + ofSets };
+    });
   }
 
   /** Returns the cause and the fix if the restore must leave the entry alone, which may also be a current one. */
   refusal(entry: UserEntry): string | undefined {
-    const tenant = this.#changedTenantOf(entry);
+    const tenant =
+      this.#changedTenantOf(entry) ?? (entry.kind === "set" ? this.#sets.get(entry.name) : undefined);
     return tenant !== undefined && this.#counts.has(tenant) ? this.#reason(tenant) : undefined;
   }
 
@@ -111,19 +128,36 @@ export class SavedOwners {
     return [...new Map(all.map((record) => [record.key, record])).values()];
   }
 
-  /** Returns the tenant that had the entry's name or has it now, unless both are the same. */
   #changedTenantOf(entry: UserEntry): string | undefined {
-    const tenancy = this.#tenancy;
-    const before = this.#saved.get(
-      tenantOf(entry, this.#saved, (network) => this.#networks.get(network)) ?? "",
+    return this.#changedTenant((tenants, ofNetwork) => [tenantOf(entry, tenants, ofNetwork)]);
+  }
+
+  /** Returns a tenant for which a member of the set would change its owner, and remembers the set. */
+  #noteSet({ kind, name, data }: UserEntry): string | undefined {
+    if (kind !== "set") return undefined;
+    const tenant = this.#changedTenant((tenants, ofNetwork) =>
+      data.members.flatMap((member) => tenantsOfMember(Object(member), tenants, ofNetwork)),
     );
+    if (tenant !== undefined) this.#sets.set(name, tenant);
+    return tenant;
+  }
+
+  /** Returns the tenant that had one of the names or has it now, unless both are the same for every name. */
+  #changedTenant(ownersOf: OwnersOf): string | undefined {
+    const tenancy = this.#tenancy;
+    const ofSavedNetwork = (network: string) => this.#networks.get(network);
     // A missing network would be created again for the tenant of the same name.
     const ofNetwork = (network: string) =>
-      tenancy.networks.some(({ name }) => name === network) ? tenancy.ofNetwork(network) : before?.name;
-    const after = tenancy.tenants.get(tenantOf(entry, tenancy.tenants, ofNetwork) ?? "");
-    return (before && identityOf(before)) === (after && identityOf(after))
-      ? undefined
-      : (before ?? after)?.name;
+      tenancy.networks.some(({ name }) => name === network)
+        ? tenancy.ofNetwork(network)
+        : ofSavedNetwork(network);
+    const current = ownersOf(tenancy.tenants, ofNetwork);
+    for (const [index, owner] of ownersOf(this.#saved, ofSavedNetwork).entries()) {
+      const before = this.#saved.get(owner ?? "");
+      const after = tenancy.tenants.get(current[index] ?? "");
+      if ((before && identityOf(before)) !== (after && identityOf(after))) return (before ?? after)?.name;
+    }
+    return undefined;
   }
 
   #reason(tenant: string): string {
@@ -139,7 +173,7 @@ export class SavedOwners {
 
 function tenantOf(
   { kind, name, data }: UserEntry,
-  tenants: ReadonlyMap<string, unknown>,
+  tenants: TenantNames,
   ofNetwork: (network: string) => string | undefined,
 ): string | undefined {
   switch (kind) {

@@ -17,6 +17,7 @@ import { decodeKv } from "../kv/kv-codec.ts";
 import type { CheckRecord, Indexes, KvRecord, NodeRecord, QueryRecord, ServiceRecord } from "../model.ts";
 import { decodeNetworkPolicy } from "../policy/network-policy-codec.ts";
 import type { RegistryReads } from "../reads.ts";
+import type { DeclaredMember } from "../tenancy/member-tenants.ts";
 import type { EntryKind, Selection } from "./selection.ts";
 import type { SnapshotRecord } from "./snapshot-records.ts";
 
@@ -29,12 +30,7 @@ interface Data {
   readonly node: NodeRecord & Partial<Indexes>;
   readonly service: ServiceRecord & Partial<Indexes>;
   readonly check: CheckRecord & Partial<Indexes>;
-  readonly set: { readonly name: string; readonly members: readonly SetMemberName[] };
-}
-
-interface SetMemberName {
-  readonly section: string;
-  readonly name: string;
+  readonly set: { readonly name: string; readonly members: readonly DeclaredMember[] };
 }
 
 /** `name` is unique within a kind, and is the name that the entry has as the member of a set. */

@@ -34,7 +34,7 @@ export function tenantsOfMember(
     case "routes":
       return ofNetworks(fields.networks);
     case "keys":
-      return [tenantOfKey(name, tenants)];
+      return [tenantOfKey(String(name), tenants)];
     case "services":
     case "queries":
     case "exports":

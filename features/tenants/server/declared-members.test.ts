@@ -1,4 +1,5 @@
 /** The servers write the members of the operator's sets by name. A successor gets them only with a confirmation. */
+import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { capabilities } from "../../../control/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
@@ -16,7 +17,23 @@ async function withGateway() {
   const release = { version: "0.10.0", capabilities };
   await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, release } }) });
   const admitted = async () => (await (await server.parts.get(routesPart)()).specs())[0]?.networks;
-  return { ...server, admitted };
+  const headers = { "x-consul-token": server.root };
+  /** Returns a function that restores the snapshot, lets the servers write the sets, and returns the response. */
+  const save = async () => {
+    const saved = await server.handle({
+      method: "GET",
+      target: "/v1/snapshot?format=consul",
+      headers,
+      body: Buffer.of(),
+    });
+    const body = await buffer(saved.body as AsyncIterable<Uint8Array>);
+    return async (query = "") => {
+      const response = await server.handle({ method: "PUT", target: `/v1/snapshot${query}`, headers, body });
+      await server.restorer.check();
+      return String(response.body);
+    };
+  };
+  return { ...server, admitted, save };
 }
 
 test.each([
@@ -44,4 +61,34 @@ test("the servers create a declared tenant again, with the members of other sets
   await ask(root, "DELETE", `${tenants}/lab`);
   await restorer.check();
   expect(await admitted()).toEqual(["lab"]);
+});
+
+test("a restore leaves out a set that names the predecessor, and keeps the current one", async () => {
+  const { apply, ask, add, root, save, admitted, value, registry } = await withGateway();
+  await apply({ set: "site", routes, policies, keys: { "physics/password": "first" } });
+  await apply({ set: "other", keys: { "genomics/color": "saved" } });
+  const restore = await save();
+  await apply({ set: "site", routes: [{ ...routes[0], networks: ["genomics"] }] });
+  await apply({ set: "other", keys: { "genomics/color": "later" } });
+  await ask(root, "DELETE", `${tenants}/physics`);
+  await add("physics");
+  const state = async () => [await admitted(), value("physics/password"), registry.networkPolicies().length];
+
+  expect(await restore()).toContain("all of set site");
+  expect(await state()).toEqual([["genomics"], undefined, 0]);
+  expect([value("genomics/color"), (await ask(root, "GET", "/v1/heddle/sets")).length]).toEqual(["saved", 2]);
+
+  await restore("?adopt");
+  expect(await state()).toEqual([["genomics", "physics"], "first", 1]);
+});
+
+test("a restore does not admit a successor to a route, even if the tenant had no entry", async () => {
+  const { apply, ask, add, root, save, admitted } = await withGateway();
+  await apply({ set: "site", routes });
+  const restore = await save();
+  await apply({ set: "site" });
+  await ask(root, "DELETE", `${tenants}/physics`);
+  await add("physics");
+  expect(await restore()).toContain("all of set site");
+  expect(await admitted()).toBeUndefined();
 });

@@ -112,6 +112,8 @@ export class MoveCommand {
     // DNS would lack the services of these hosts.
     else if (isOn) obstacles.push(...(await this.#findings()).obstacles);
     if (obstacles.length > 0) throw refused(action, obstacles);
+    // Only the first import may write the first record, because it notes the fabric's own entries there.
+    if (this.#record.round === 0) return this.#outcome(emptyCopy());
     const others = redirected.filter((node) => !chosen.includes(node));
     await this.#order({ redirected: isOn ? [...others, ...chosen] : others, wasAborted: false }, chosen);
     const down = chosen.filter((node) => !this.#nodes.includes(node));

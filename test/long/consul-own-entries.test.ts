@@ -1,0 +1,34 @@
+/** A move from Consul into a fabric that has entries of its own, or tenants. Each test has a site of its own. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { ConsulSite } from "../lab/consul-site.ts";
+import type { Host } from "../lab/host.ts";
+
+let site: ConsulSite;
+let s1: Host;
+
+const heddle = (line: string) => s1.runAsync(s1.heddle(...line.split(" ")));
+const refusalOf = async (line: string) => {
+  const { status, stderr } = await heddle(line);
+  return status === 0 ? undefined : stderr;
+};
+
+beforeEach(async () => {
+  site = await ConsulSite.open({ hosts: ["s1"] });
+  s1 = site.host("s1");
+  await site.ask(s1, "PUT /v1/kv/physics/password", "of Consul");
+  await site.startHeddle();
+});
+afterEach(() => site?.dispose());
+
+test("`redirect --off` before the first import leaves the fabric's own keys and tokens protected", async () => {
+  expect(await refusalOf("kv put own 1")).toBeUndefined();
+  expect(
+    await refusalOf("acl token create --description own --templated-policy builtin/dns"),
+  ).toBeUndefined();
+  await site.move("redirect --off");
+  expect(await refusalOf("consul import")).toContain("would replace or delete 1 key of this fabric");
+  await site.move("import --force");
+  expect(JSON.stringify(JSON.parse((await heddle("acl token ls --json")).stdout))).toContain('"own"');
+});

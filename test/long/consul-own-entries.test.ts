@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { waitFor } from "../lab/command.ts";
 import { ConsulSite } from "../lab/consul-site.ts";
 import type { Host } from "../lab/host.ts";
 
@@ -31,4 +32,27 @@ test("`redirect --off` before the first import leaves the fabric's own keys and 
   expect(await refusalOf("consul import")).toContain("would replace or delete 1 key of this fabric");
   await site.move("import --force");
   expect(JSON.stringify(JSON.parse((await heddle("acl token ls --json")).stdout))).toContain('"own"');
+});
+
+test("a tenant prevents the import, and none is added until the finish", async () => {
+  const file = join(s1.dataDir, "../teams.json");
+  writeFileSync(file, JSON.stringify({ set: "teams", tenants: [{ name: "lab" }] }));
+  const expectNoNewTenant = async () => {
+    for (const line of ["tenant add lab", `apply ${file}`])
+      expect(await refusalOf(line), line).toContain("heddle consul finish");
+  };
+  expect(await refusalOf("tenant add physics")).toBeUndefined();
+  expect(await refusalOf("consul import")).toContain("the fabric has tenants");
+  expect(await refusalOf("kv get physics/password")).toBeDefined();
+  expect(await refusalOf("tenant rm physics --yes")).toBeUndefined();
+
+  await site.move("import");
+  await expectNoNewTenant();
+  await site.move("switch");
+  await expectNoNewTenant();
+
+  await site.stopConsul();
+  await waitFor("the finish", () => site.move("finish"));
+  expect(await refusalOf("tenant add physics")).toContain("physics/password");
+  expect(await refusalOf(`apply ${file}`)).toBeUndefined();
 });

@@ -17,7 +17,7 @@ import { Importer, type Sides } from "./importer.ts";
 import { abortOf, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
 import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
-import { obstaclesToFinish, siteFindings, tooLong } from "./site-findings.ts";
+import { obstaclesToFinish, siteFindings, tenantObstacles, tooLong } from "./site-findings.ts";
 import type { SiteHosts, Survey } from "./site-hosts.ts";
 
 const { holdMaxMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
@@ -83,7 +83,8 @@ export class MoveCommand {
     const { copy } = await importer.check(this.#record, isForced);
     const ofSite = await this.#findings();
     if (isDryRun) return this.#outcome(copy, ofSite);
-    if (copy.obstacles.length > 0) throw refused("import from Consul", copy.obstacles);
+    const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
+    if (obstacles.length > 0) throw refused("import from Consul", obstacles);
     const imported = await this.#import(importer, [...ofSite.obstacles, ...copy.losses, ...ofSite.losses][0]);
     await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs).catch(() => undefined);
     return this.#outcome(imported, ofSite);

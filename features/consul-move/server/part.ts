@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import type { ApiHandler } from "../../../api/index.ts";
 import { detach } from "../../../base/defects/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   backendsPart,
   questionsPart,
@@ -60,6 +61,13 @@ export const consulMovePart = serverPart({
       };
     return {
       start: follow,
+      // Until the switch, a tenant would get Consul's entries. After it, a tenant would close the way back.
+      assertMayAddTenant(action) {
+        if (!unfinished()) return;
+        throw new FabricError("MOVE_REFUSED", `${action}: the move from Consul is not finished`, {
+          fix: "repeat the command after `heddle consul finish`",
+        });
+      },
       backends: { writes: { around: (handle: ApiHandler) => api.writes.around(fenced(handle)) } },
       operations: async () => (await import("./routes.ts")).consulMoveOperations(load),
       status: async () => (await loading)?.status() ?? [],

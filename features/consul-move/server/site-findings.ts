@@ -26,11 +26,8 @@ export async function siteFindings(
       why === withoutOption ? [] : `node ${node} could return on the wrong side: ${why}`,
     ),
     ...ofHosts(survey, "obstacles"),
+    ...tenantObstacles(registry),
   ];
-  if (registry.acl.tenants.size > 0)
-    obstacles.push(
-      "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
-    );
   if (stage === "beside") obstacles.push(...(await setsWithConsulsData(store)));
   const withoutConsul = others.flatMap(([node, why]) => (why === withoutOption ? node : []));
   const ofWayBack =
@@ -43,6 +40,14 @@ export async function siteFindings(
     ofWayBack.push("watches of events would get Consul's earlier events again; stop their handlers first");
   const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
   return { obstacles, losses: [...ofSite, ...ofHosts(survey, "losses")] };
+}
+
+/** Tenants also prevent an import, because a tenant would own the entries of Consul that have its prefix. */
+export function tenantObstacles({ acl }: Sides["registry"]): string[] {
+  if (acl.tenants.size === 0) return [];
+  return [
+    "the fabric has tenants, which Consul's tokens would not keep apart; remove them until the move is finished",
+  ];
 }
 
 /** Returns the obstacle if a hold would outlast the sessions. */

@@ -6,9 +6,8 @@ import type { Store } from "../../../store/index.ts";
 import { refusedHeader } from "../messages.ts";
 import { type MoveRecord, parseMove, readMove, writeMove } from "./move-record.ts";
 
-/** Not anchored, because the router accepts several spellings of a path. Tenants own keys and tokens too. */
-const copiedPaths =
-  /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl|heddle\/(?:kv|history|restore|tenants))\b/;
+/** Not anchored, because the router accepts several spellings of a path. */
+const copiedPaths = /\/v1\/(?:kv|txn|session|query|catalog|snapshot|acl|heddle\/(?:kv|history|restore))\b/;
 const restorePaths = /\/v1\/(?:snapshot|heddle\/restore)\b/;
 
 /** @param known the record as this server last saw it, which may be outdated */

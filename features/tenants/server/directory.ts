@@ -151,6 +151,7 @@ export class TenantDirectory {
     await registry.barrier();
     if (registry.acl.tenants.has(name)) throw exists(name);
     assertFabricOffers(registry, action, { hasTenants: true });
+    this.#sources.assertMayAdd(action);
     const taken = adopt ? [] : await this.#holdings(name);
     const readers = adopt ? [] : tokensWithRightsOn(name, registry.acl).map(({ id }) => id);
     const policies = (adopt ? [] : registry.networkPolicies())

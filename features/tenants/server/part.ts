@@ -26,6 +26,8 @@ declare module "../../../daemon/server/index.ts" {
   interface ServerHooks {
     /** The sets, which tenants own and which can declare tenants. One part has this hook. */
     readonly declaredSets?: DeclaredSets;
+    /** Throws if the fabric cannot get a tenant now, by a command or by a set. */
+    assertMayAddTenant?(action: string): void;
   }
 }
 
@@ -62,10 +64,23 @@ export const tenantsPart = serverPart({
     const { registry, acl } = api;
     const httpsPort = options.https?.listen.port;
     const sets = () => parts.hooks.find((hooks) => hooks.declaredSets)?.declaredSets;
+    const assertMayAdd = (action: string) => {
+      for (const hooks of parts.hooks) hooks.assertMayAddTenant?.(action);
+    };
     let opened: Promise<TenantDirectory> | undefined;
     const directory = () =>
       (opened ??= import("./directory.ts").then(
-        (loaded) => new loaded.TenantDirectory({ ...api, ...others, issuer, sets, store, clock, httpsPort }),
+        (loaded) =>
+          new loaded.TenantDirectory({
+            ...api,
+            ...others,
+            issuer,
+            sets,
+            assertMayAdd,
+            store,
+            clock,
+            httpsPort,
+          }),
       ));
     let ofTokens: Promise<TenantTokens> | undefined;
     const tokens = () =>

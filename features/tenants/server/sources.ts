@@ -36,6 +36,8 @@ export interface TenantSources
   readonly policies: () => Promise<StoredPolicies>;
   readonly peers: () => Promise<PeerDirectory>;
   readonly sets: () => DeclaredSets | undefined;
+  /** Throws if another feature cannot have tenants now. */
+  readonly assertMayAdd: (action: string) => void;
   readonly publicAddresses: Pick<PublicAddressBook, "owners" | "release" | "refusals">;
   readonly announcements: FailingAddresses;
   readonly watch: Pick<ServerWatch, "overdueNodes" | "roster">;

@@ -96,6 +96,7 @@ export class AgentNode {
     if (!life.isAlive) return;
     this.#checkNothingLost(process);
     this.#process = process;
+    this.#simulation.owners.follow(this.name, () => this.process?.dataplane.ipam.leases() ?? []);
     this.#watchStatuses(process);
     process.dataplane.endpoints.cutOff.onAdded(({ containerId }) => this.#checkCutOff(containerId));
   }

@@ -24,10 +24,10 @@ export class Invariants {
   /** No two nodes that may allocate hold the same lease. */
   #leases(): void {
     const { owners } = this.#simulation;
+    owners.noteLeases();
     const holders = new Map<Ip, string>();
     for (const { process, name, isMember } of this.#nodes) {
       for (const { ip } of process?.dataplane.ipam.leases() ?? []) {
-        owners.noteLease(ip, name);
         if (!isMember || owners.misled.has(name)) continue;
         const other = holders.get(ip);
         if (other) this.#simulation.broken(`${ip} is leased by ${name} and by ${other}`);

@@ -14,6 +14,7 @@ export class Owners {
   /** The nodes whose lease the operator has ended since the fabric last converged. That lease owns their addresses. */
   readonly forgotten = new Set<string>();
   readonly #truth: Truth;
+  readonly #nodes = new Map<string, () => readonly { readonly ip: Ip }[]>();
   /** Address → node → the last revision at which the node had leased it. */
   readonly #leased = new Map<Ip, Map<string, number>>();
 
@@ -21,13 +22,22 @@ export class Owners {
     this.#truth = truth;
   }
 
-  noteLease(ip: Ip, node: string): void {
-    this.#leased.set(ip, (this.#leased.get(ip) ?? new Map()).set(node, this.#truth.revision));
+  /** `leases` returns the addresses that the node has leased at the moment. */
+  follow(node: string, leases: () => readonly { readonly ip: Ip }[]): void {
+    this.#nodes.set(node, leases);
+  }
+
+  noteLeases(): void {
+    for (const [node, leases] of this.#nodes)
+      for (const { ip } of leases())
+        this.#leased.set(ip, (this.#leased.get(ip) ?? new Map()).set(node, this.#truth.revision));
   }
 
   /** Whether another node has leased or claimed the address at some time from this revision on. */
   hadOtherOwner(ip: Ip, node: string, since: number): boolean {
     const truth = this.#truth;
+    // A node can lease an address and report it between two checks of the invariants.
+    this.noteLeases();
     if ([...(this.#leased.get(ip) ?? [])].some(([other, at]) => other !== node && at >= since)) return true;
     return [...truth.keys(ipamKeys.blocks), ...truth.keys(ipamKeys.statics)]
       .flatMap((key) => truth.since(key, since))

@@ -73,8 +73,12 @@ beforeAll(async () => {
   ];
   const server = site.cluster.lab.addHost("partner", 4);
   ip(server, `address add ${partner.ip4}/24 dev eth0`, `address add ${partner.ip6}/64 dev eth0 nodad`);
+  // Its answers by UDP must come from the address that was asked.
+  ip(server, `route replace default via 10.77.4.1 src ${partner.ip4}`);
   for (const each of [server, site.db]) await serveSources(each);
   await site.change("network create secret --pool 10.93.0.0/16 --pool fd93::/64 --encrypt");
+  // Linux sends no ICMPv6 error of its own to the first address of a block behind WireGuard, which it takes for anycast.
+  await site.attach("far", "secret");
   secret = await site.attach("far", "secret");
 }, 180_000);
 afterAll(() => site?.cluster.dispose());

@@ -6,7 +6,6 @@
  */
 import * as z from "zod";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { count } from "../../../base/text/index.ts";
 import {
   anonymousTokenId,
   assertKey,
@@ -45,6 +44,7 @@ import {
 } from "./entry-kinds.ts";
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
 import type { HiddenDelays } from "./hidden-delays.ts";
+import { doubtsAbout } from "./import-doubts.ts";
 import type { MoveRecord } from "./move-record.ts";
 
 export interface Sides {
@@ -273,26 +273,4 @@ export class Importer {
       .reduce((max, each) => Math.max(max, each.lockDelayMs), defaultLockDelayMs);
     await this.#writer.delayLocks(await delayedKeys(this.#sides.consul, free), delayMs);
   }
-}
-
-/** Returns the signs that the copy would delete data that is still needed. */
-function doubtsAbout(
-  { index, keys }: ConsulKeys,
-  { round, importedIndex = 0 }: MoveRecord,
-  ofKeys: Copy["differences"][number],
-  { differences }: Copy,
-): string[] {
-  const lost = ofKeys.change.length + ofKeys.delete.length;
-  const emptied = differences.filter((each) => deletesAll(each) && (each !== ofKeys || keys.length === 0));
-  return [
-    ...(round === 0 && lost > 0
-      ? [`the first import would replace or delete ${count(lost, "key")} of this fabric`]
-      : []),
-    ...(index < importedIndex
-      ? ["Consul's keys are older than those of the last import, as after a restore"]
-      : []),
-    ...(round > 0
-      ? emptied.map(({ kind }) => `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`)
-      : []),
-  ].map((doubt) => `${doubt}; add --force if that is right`);
 }

@@ -1,0 +1,34 @@
+/** Finds the signs that an import would delete data that is still needed. Pure. */
+import { count } from "../../../base/text/index.ts";
+import type { ConsulKeys } from "./consul-keys.ts";
+import { type Copy, deletesAll } from "./copy-entries.ts";
+import type { MoveRecord } from "./move-record.ts";
+
+export function doubtsAbout(
+  { index, keys }: Pick<ConsulKeys, "index" | "keys">,
+  { round, own, importedIndex }: MoveRecord,
+  ofKeys: Copy["differences"][number],
+  { differences }: Pick<Copy, "differences">,
+): string[] {
+  const lost = ofKeys.change.length + ofKeys.delete.length;
+  const emptied = differences.filter((each) => deletesAll(each) && (each !== ofKeys || keys.length === 0));
+  // A complete backup lacks the record, and the hosts know only its stage and its round.
+  const isRestored = round > 0 && importedIndex === undefined && own.length === 0;
+  const tokens = differences.find(({ kind }) => kind === "token")?.delete.length ?? 0;
+  return [
+    ...(isRestored && tokens > 0
+      ? [
+          `the restored fabric cannot tell its own tokens, so the import would delete ${count(tokens, "token")} that Consul lacks`,
+        ]
+      : []),
+    ...(round === 0 && lost > 0
+      ? [`the first import would replace or delete ${count(lost, "key")} of this fabric`]
+      : []),
+    ...(index < (importedIndex ?? 0)
+      ? ["Consul's keys are older than those of the last import, as after a restore"]
+      : []),
+    ...(round > 0
+      ? emptied.map(({ kind }) => `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`)
+      : []),
+  ].map((doubt) => `${doubt}; add --force if that is right`);
+}

@@ -14,7 +14,7 @@ import {
 } from "../../features/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { type ListedPolicy, plainPolicy } from "../../policy/index.ts";
-import { cleanName, dnsNameWarning, tenantTemplate } from "../../registry/index.ts";
+import { cleanName, dnsNameWarning } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { declarationText } from "../declaration/declaration-text.ts";
 import { planText } from "../declaration/plan-text.ts";
@@ -72,7 +72,7 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
   for (const { kind, action, name } of found.steps)
     if (kind === "tenant" && action === "create")
       warn([
-        `tenant ${name} has no token yet; create one with \`${invocation()} acl token create --templated-policy ${tenantTemplate}:${name}\``,
+        `tenant ${name} has no token yet; create one with \`${invocation()} tenant token create --tenant ${name}\``,
       ]);
   failUnconfirmed(found);
 }

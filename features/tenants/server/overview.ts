@@ -20,7 +20,6 @@ import {
   loginShareFix,
   type Rights,
   serviceOfOwner,
-  tenantTemplate,
   tenantTokensMax,
 } from "../../../registry/index.ts";
 import { portsShare, type Tenant } from "../shapes.ts";
@@ -143,7 +142,7 @@ function servicesWithPublicAddress({ registry }: TenantSources, tenants: TenantN
 
 function missingParts(tenant: string, networks: number, tokens: number): Advice[] {
   const network = `the operator creates one with \`heddle network create ${shellWord(tenant)} --tenant ${shellWord(tenant)}\``;
-  const token = `the operator creates one with \`heddle acl token create --templated-policy ${shellWord(tenantTemplate)}:${shellWord(tenant)}\``;
+  const token = `the operator creates one with \`heddle tenant token create --tenant ${shellWord(tenant)}\``;
   return [
     ...(networks === 0 ? [{ summary: "the tenant has no network", fix: network }] : []),
     ...(tokens === 0 ? [{ summary: "the tenant has no valid token", fix: token }] : []),

@@ -33,7 +33,7 @@ export interface Extras {
 export async function runInMachine(
   kernel: DebianKernel,
   programs: readonly string[],
-  { folders = [], argument = "" }: Extras = {},
+  { folders = [], argument }: Extras = {},
 ): Promise<boolean> {
   const shared = [...alwaysShared, ...folders];
   const directory = mkdtempSync(join(tmpdir(), "heddle-vm-"));
@@ -96,7 +96,8 @@ async function fillRoot(
 }
 
 /** The machine is a sandbox, as test/world.ts means it. */
-function initScript(programs: readonly string[], shared: readonly string[], argument: string): string {
+function initScript(programs: readonly string[], shared: readonly string[], argument?: string): string {
+  const word = argument === undefined ? "" : shellWord(argument);
   const options = "trans=virtio,version=9p2000.L,ro,cache=loose,msize=512000";
   return `#!/busybox sh
 /busybox mount -t proc proc /proc
@@ -109,7 +110,7 @@ for module in virtio_pci 9pnet_virtio 9p; do /modprobe $module; done
 ${shared.map((path, index) => `/busybox mount -t 9p -o ${options} share${index} '${path}'`).join("\n")}
 export PATH='${dirname(process.execPath)}':/usr/sbin:/usr/bin HEDDLE_TEST_WORLD=1
 /usr/bin/ip link set lo up
-${programs.map((name) => `node /${name}.mjs ${shellWord(argument)}`).join(" && ")} && echo ${passed}
+${programs.map((name) => `node /${name}.mjs ${word}`).join(" && ")} && echo ${passed}
 /busybox reboot -f
 `;
 }

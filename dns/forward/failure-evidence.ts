@@ -70,12 +70,14 @@ export class FailureEvidence {
     this.#silence = { fromMs, untilMs: nowMs, hasProbe: hasProbe || name === "" };
   }
 
-  /** True if the errors since the last answer concern several names in several domains, so that no broken domain explains them. */
+  /** True if the errors since the last answer concern several names. */
+  get hasSeveralErrors(): boolean {
+    return (this.#errors?.names.size ?? 0) >= failureLimits.failingNamesMin;
+  }
+
+  /** True if they also concern several domains, so that no broken domain explains them. */
   get hasGeneralErrors(): boolean {
-    const errors = this.#errors;
-    return (
-      errors !== undefined && errors.names.size >= failureLimits.failingNamesMin && errors.domains.size > 1
-    );
+    return this.hasSeveralErrors && (this.#errors?.domains.size ?? 0) > 1;
   }
 
   failure(nowMs: number): UpstreamFailure | undefined {

@@ -67,6 +67,13 @@ describe("the forwarder", () => {
     }
   });
 
+  test("probes a server that returns only errors for one domain", async () => {
+    const site = await upstream((query) => ({ ...query, response: true, rcode: rcodes.REFUSED }));
+    const forward = forwarder(() => [site], { pauseMinMs: 10 });
+    for (const host of ["a", "b", "c"]) await forward.forward(question(`${host}.corp.example`), bits);
+    await expect.poll(() => site.seen.some(({ questions }) => questions[0]?.name === "")).toBe(true);
+  });
+
   test("ignores replies with another id, with another question, or without the response flag", async () => {
     const server = await upstream((query) => {
       const good = answers("192.0.2.3")(query);

@@ -135,7 +135,7 @@ export class Upstream {
       const reply = await (evenIfItLoops ? work : this.#loop.guard(work, question));
       this.#note(question, reply);
       if (isAnswer(reply)) this.#failures = 0;
-      else if (!this.loops && this.evidence.hasGeneralErrors) this.#pause(1);
+      else if (!this.loops) this.#judgeErrors();
       return reply;
     } catch (error) {
       this.#note(question, undefined);
@@ -264,15 +264,25 @@ export class Upstream {
     else this.evidence.returnedError(name, nowMs);
   }
 
-  /** A probe that is due stays due, or steady questions would postpone it for ever. */
+  /** The server of a stub zone gets the names of only one domain, so the probe for the root must show whether it refuses all. */
+  #judgeErrors(): void {
+    if (this.evidence.hasGeneralErrors) this.#pause(1);
+    else if (this.evidence.hasSeveralErrors) this.#probeIn(this.#options.pauseMinMs);
+  }
+
   #pause(failures: number): void {
-    const { clock, pauseMinMs, pauseMaxMs } = this.#options;
+    const { pauseMinMs, pauseMaxMs } = this.#options;
     this.#isPaused = true;
     this.#plain = false;
     this.#changesCase = false;
     this.#failures = failures;
-    const pauseMs = backoffMs(pauseMinMs, pauseMaxMs, failures - 1);
-    this.#probing ??= clock.setTimer(pauseMs, () => detach("probe an upstream name server", this.#probe()));
+    this.#probeIn(backoffMs(pauseMinMs, pauseMaxMs, failures - 1));
+  }
+
+  /** A probe that is due stays due, or steady questions would postpone it for ever. */
+  #probeIn(ms: number): void {
+    const { clock } = this.#options;
+    this.#probing ??= clock.setTimer(ms, () => detach("probe an upstream name server", this.#probe()));
   }
 
   /** Any reply proves that the server is available. */

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { FabricError } from "../../../base/errors/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import type { EngineNetwork } from "../../../plugins/index.ts";
 import { MemoryStore, putRecord } from "../../../store/index.ts";
@@ -21,6 +22,7 @@ function open() {
     isCurrent: true,
     isInJournal: true,
     refusal: "",
+    stopsBeforeChange: false,
   };
   const quiet = () => undefined;
   const managed = new ManagedNetworks({
@@ -36,6 +38,7 @@ function open() {
       },
       async change(method, _path, body) {
         const id = `n${++state.changes}`;
+        if (state.stopsBeforeChange) throw new FabricError("DOCKER_ENGINE_UNREACHABLE", "it is stopped");
         if (state.refusal) throw new Error(state.refusal);
         const { Name: name = "", Labels: labels = {} } = { ...body } as {
           Name?: string;
@@ -152,6 +155,16 @@ test("the note of Swarm's parts outlasts an agent of 0.9.0 that rewrites its own
   await writeManaged(journal, { socketPath, names: [], ofSwarm: ["heddle-config-shop"] });
   await journal.txn({ success: [putRecord("docker-managed-networks", { socketPath, names: [] })] });
   expect((await readManaged(journal))?.ofSwarm).toEqual(["heddle-config-shop"]);
+});
+
+test("an engine that has restarted during a pass is judged only after the next one", async () => {
+  const { managed, state, noteView } = open();
+  state.stopsBeforeChange = true;
+  await noteView();
+  state.stopsBeforeChange = false;
+  managed.noteEngine("networks");
+  expect(managed.rows()).toMatchObject([{ state: "starting" }]);
+  await expect.poll(() => managed.rows()).toMatchObject([{ state: "ok", summary: "1 network: shop" }]);
 });
 
 test("the row keeps a problem while the agent works on another change", async () => {

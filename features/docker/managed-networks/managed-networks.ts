@@ -11,7 +11,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
-import { faultOf } from "../../../base/errors/index.ts";
+import { faultOf, isFabricError } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
@@ -115,6 +115,8 @@ export class ManagedNetworks {
   /** The IDs of Heddle's networks in the Swarm at the last pass. */
   #swarmIds = "";
   #onlyWaitsForServer = false;
+  /** True if a request has not reached the engine since its last event. */
+  #hasMissedEngine = false;
   /** Consecutive passes in which the engine has refused a step. */
   #failedPasses = 0;
   /** The desired networks as JSON, at the last request and at the last pass that has ended. */
@@ -145,6 +147,12 @@ export class ManagedNetworks {
   }
 
   noteEngine(change: EngineChange): void {
+    // The engine is back, as after the restart by `heddle join`, which must wait for the next pass before it judges the networks.
+    if (change === "networks" && this.#hasMissedEngine) {
+      this.#hasMissedEngine = false;
+      this.#attempted = undefined;
+      this.#note(nothing);
+    }
     const { problems, remarks } = this.#outcome;
     const waitsForContainers = this.#runner.isRunning || problems.length + remarks.length > 0;
     if (change === "networks" || waitsForContainers) this.#runner.request();
@@ -223,6 +231,7 @@ export class ManagedNetworks {
     try {
       await this.#reconcile();
     } catch (error) {
+      this.#hasMissedEngine ||= isFabricError(error, "DOCKER_ENGINE_UNREACHABLE");
       if (this.#options.isConnected()) throw error;
       this.#hasEngine = false;
       this.#outcome = nothing;
@@ -380,6 +389,7 @@ export class ManagedNetworks {
         await step();
         log.info({ network }, `docker: ${verb}d ${network === swarmDriverName ? "the plugin" : "a network"}`);
       } catch (error) {
+        this.#hasMissedEngine ||= isFabricError(error, "DOCKER_ENGINE_UNREACHABLE");
         const { summary } = faultOf(error);
         if (this.#desired().some((each) => each.name === network)) lacking.push(network);
         refusals.push({ code: "docker-network-refused", summary: `${verb} "${network}": ${summary}`, fix });

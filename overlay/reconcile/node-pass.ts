@@ -126,7 +126,7 @@ export class NodePass {
   /** Number of attachments and detachments at the last pass. */
   #calls: number | undefined;
   readonly #docker: DockerFilter;
-  #last: LastPass | undefined;
+  #last: (LastPass & Pick<NodeObserved, "proven">) | undefined;
   #poolGuards: readonly PoolGuard[] = [];
   /** The tables, as long as nothing has changed them since the last pass. */
   #tables: KnownTables | undefined;
@@ -200,10 +200,10 @@ export class NodePass {
     return this.#poolGuards.some((guard) => guard.kind === "filter" && via && guard.gateways.includes(via));
   }
 
-  /** Reads the tables and changes nothing. */
+  /** Reads the tables and changes nothing. Paths count as proven as they did in the last pass. */
   async compare(desired: NodeDesired): Promise<Comparison> {
     const state = await this.settings.load();
-    const observed = await this.#observe(desired, state);
+    const observed = await this.#observe(desired, state, undefined, this.#last?.proven);
     const endpoints = this.#options.attachments.endpoints(desired.endpoints);
     const { entries: desiredEntries, problems } = this.#designs.design({ ...desired, endpoints }, observed);
     const { links, addresses, entries } = observed;
@@ -245,7 +245,7 @@ export class NodePass {
     const unrenewed = await this.#options.lease.catchUp(wasChanged || plan.ruleset !== undefined);
     if (unread.length + unloaded.length === 0) refused.push(...unrenewed);
     this.#poolGuards = plan.poolGuards;
-    this.#last = { desired: plan.desiredEntries, links: observed.links };
+    this.#last = { desired: plan.desiredEntries, links: observed.links, proven: observed.proven };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
     return { ...plan, problems: [...plan.problems, ...refused], refused };
   }
@@ -304,11 +304,16 @@ export class NodePass {
   }
 
   /** Reads only the links, which have settings of their own, if the tables are `known`. */
-  async #observe(desired: NodeDesired, state: HostState, known?: KnownTables): Promise<NodeObserved> {
-    const { kernel, provenPaths } = this.#options;
+  async #observe(
+    desired: NodeDesired,
+    state: HostState,
+    known?: KnownTables,
+    proven = this.#options.provenPaths(),
+  ): Promise<NodeObserved> {
+    const { kernel } = this.#options;
     const tables = known
-      ? { ...known.read, links: await kernel.links(), proven: provenPaths() }
-      : await observe(kernel, desired, this.#paths, provenPaths());
+      ? { ...known.read, links: await kernel.links(), proven }
+      : await observe(kernel, desired, this.#paths, proven);
     // After a boot, the agent may start long before Docker.
     this.#docker.closesBridges ||= state.dockerClosesBridges === true;
     const changed = new Set(state.sysctls.map(([key]) => key));

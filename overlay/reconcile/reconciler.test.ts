@@ -135,6 +135,24 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
+  test("compares after its own pending changes, and before the repair of another program's", async () => {
+    const { clock, kernel, reconciler } = await bench();
+    const missing = async () => {
+      const compared = await reconciler.compare();
+      return compared && [...compared.desired.keys()].filter((key) => !compared.kernel.has(key));
+    };
+    reconciler.start();
+    reconciler.setDesired(desired);
+    await clock.advance(200);
+    const prefixes = [{ network: "web", cidr: parseCidr("10.1.3.0/26") }];
+    reconciler.setDesired({ ...desired, remotes: [{ ...remoteNode, prefixes }] });
+    expect(await missing()).toEqual([]);
+    await clock.advance(200);
+    await kernel.apply([routeOf(parseCidr("10.1.3.0/26"))]);
+    expect(await missing()).toEqual([expect.stringContaining("10.1.3.0/26")]);
+    await reconciler.stop();
+  });
+
   test("runs no pass for neighbours that Linux learns and forgets by itself", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();

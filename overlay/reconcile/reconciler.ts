@@ -270,9 +270,17 @@ export class Reconciler {
     );
   }
 
-  /** Compares the kernel's entries with the desired ones; undefined before there is a desired state. */
+  /**
+   * Compares the kernel's entries with the desired ones; undefined before there is a desired state. A new desired state or
+   * path is applied first, because its pending pass would look like a change by another program. Repairs keep their pace.
+   */
   compare(): Promise<Comparison | undefined> {
-    return this.#inTurn(async () => this.#desired && (await this.#pass.compare(this.#desired)));
+    return this.#inTurn(async () => {
+      const desired = this.#desired;
+      const isDue = desired !== this.#attempted || (this.#isBehind && this.#status.problemCount === 0);
+      if (this.#running && desired && isDue) await this.#run(this.#thoroughNext);
+      return desired && (await this.#pass.compare(desired));
+    });
   }
 
   /** True if the packet filter refuses packets from a pool to this address, because the fabric has no route to it. */

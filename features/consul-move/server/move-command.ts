@@ -247,6 +247,10 @@ export class MoveCommand {
   async #import(importer: Importer, incomplete: string | undefined): Promise<Copy> {
     // The record fences Heddle's copy, and names the entries that are its own.
     if (this.#record.round === 0) await this.#write({ own: importer.own });
+    // The record also keeps new tenants out, but another server may have added one just before.
+    await this.#sides.registry.barrier();
+    const obstacles = tenantObstacles(this.#sides.registry);
+    if (obstacles.length > 0) throw refused("import from Consul", obstacles);
     const { copy, keys } = await importer.copy(false);
     await this.#write({ importedIndex: keys.index, skipped: copy.skipped, incomplete });
     return copy;

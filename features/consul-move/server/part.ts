@@ -10,10 +10,13 @@ import {
   serverPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { PrefixMirror } from "../../../store/index.ts";
+import { PrefixMirror, readKeys } from "../../../store/index.ts";
 import { movePaths } from "../host/places.ts";
 import { moveKey } from "./keys.ts";
 import type { SiteMove } from "./site-move.ts";
+
+/** The record is not parsed here, so that a fabric without a move loads no schema for it. */
+const finishedStage = '"stage":"finished"';
 
 export const consulMovePart = serverPart({
   name: "move from Consul",
@@ -28,7 +31,7 @@ export const consulMovePart = serverPart({
     const mirror: PrefixMirror = await PrefixMirror.open(store, moveKey, clock, () => follow());
     teardown.add("record of the move from Consul", () => mirror.close());
     const known = () => mirror.records.get("");
-    const unfinished = () => (known()?.includes('"stage":"finished"') ? undefined : known());
+    const unfinished = () => (known()?.includes(finishedStage) ? undefined : known());
     let loading: Promise<SiteMove> | undefined;
     const load = () =>
       (loading ??= import("./site-move.ts").then(({ SiteMove }) => {
@@ -62,8 +65,11 @@ export const consulMovePart = serverPart({
     return {
       start: follow,
       // Until the switch, a tenant would get Consul's entries. After it, a tenant would close the way back.
-      assertMayAddTenant(action) {
-        if (!unfinished()) return;
+      // The mirror may lag behind another server's import.
+      async admitTenant(action) {
+        const [item] = await readKeys(store, [moveKey]);
+        if (!item || Buffer.from(item.value).includes(finishedStage))
+          return { key: moveKey, modRevision: item?.modRevision ?? 0 };
         throw new FabricError("MOVE_REFUSED", `${action}: the move from Consul is not finished`, {
           fix: "repeat the command after `heddle consul finish`",
         });

@@ -106,7 +106,7 @@ export class TenantDirectory {
 
   /** Writes only the record. @throws as `check` */
   async create(spec: TenantSpec) {
-    const { store, registry, clock } = this.#sources;
+    const { store, registry, clock, admit } = this.#sources;
     const { name, quotas = {} } = spec;
     const acl = await this.check(spec);
     // Without an adoption, the check has found that nothing has the name.
@@ -126,10 +126,13 @@ export class TenantDirectory {
     const key = tenantsPrefix + name;
     const record: TenantRecord = { name, createdAtMs: clock.wallMs(), quotas };
     const { succeeded, revision } = await store.txn({
-      compare: [{ key, exists: false }],
+      compare: [{ key, exists: false }, ...(await admit(additionOf(name)))],
       success: [putRecord(key, record)],
     });
-    if (!succeeded) throw exists(name);
+    if (!succeeded) {
+      await admit(additionOf(name));
+      throw exists(name);
+    }
     await registry.applied(revision);
     return acl;
   }
@@ -137,7 +140,7 @@ export class TenantDirectory {
   /** Returns the fabric's ACLs if the tenant can be added. @throws TENANT_INVALID, TENANT_EXISTS, TENANT_NAMES_TAKEN, CONTROL_CAPABILITY_MISSING */
   async check({ name, adopt }: TenantSpec) {
     const { registry, acl } = this.#sources;
-    const action = `add tenant ${JSON.stringify(name.slice(0, 64))}`;
+    const action = additionOf(name);
     const invalid = (why: string) => new FabricError("TENANT_INVALID", `${action}: ${why}`);
     if (!tenantNameGrammar.test(name))
       throw invalid(
@@ -151,7 +154,7 @@ export class TenantDirectory {
     await registry.barrier();
     if (registry.acl.tenants.has(name)) throw exists(name);
     assertFabricOffers(registry, action, { hasTenants: true });
-    this.#sources.assertMayAdd(action);
+    await this.#sources.admit(action);
     const taken = adopt ? [] : await this.#holdings(name);
     const readers = adopt ? [] : tokensWithRightsOn(name, registry.acl).map(({ id }) => id);
     const policies = (adopt ? [] : registry.networkPolicies())
@@ -350,6 +353,10 @@ function obstacle(kind: string, names: readonly string[], refusal: string): Hold
 
 function listOf(names: readonly string[], kind: string): string {
   return `${count(names.length, kind)}: ${someOf(names)}`;
+}
+
+function additionOf(name: string): string {
+  return `add tenant ${JSON.stringify(name.slice(0, 64))}`;
 }
 
 function exists(name: string): FabricError {

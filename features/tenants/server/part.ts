@@ -14,6 +14,7 @@ import {
   tokensPart,
 } from "../../../daemon/server/index.ts";
 import { tenantTokenProblems } from "../../../registry/index.ts";
+import type { Compare } from "../../../store/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "../../public-addresses/server/part.ts";
@@ -26,8 +27,8 @@ declare module "../../../daemon/server/index.ts" {
   interface ServerHooks {
     /** The sets, which tenants own and which can declare tenants. One part has this hook. */
     readonly declaredSets?: DeclaredSets;
-    /** Throws if the fabric cannot get a tenant now, by a command or by a set. */
-    assertMayAddTenant?(action: string): void;
+    /** Throws if the fabric cannot get a tenant now, by a command or by a set. Otherwise the result must still hold when its record is written. */
+    admitTenant?(action: string): Promise<Compare>;
   }
 }
 
@@ -64,9 +65,8 @@ export const tenantsPart = serverPart({
     const { registry, acl } = api;
     const httpsPort = options.https?.listen.port;
     const sets = () => parts.hooks.find((hooks) => hooks.declaredSets)?.declaredSets;
-    const assertMayAdd = (action: string) => {
-      for (const hooks of parts.hooks) hooks.assertMayAddTenant?.(action);
-    };
+    const admit = (action: string) =>
+      Promise.all(parts.hooks.flatMap((hooks) => hooks.admitTenant?.(action) ?? []));
     let opened: Promise<TenantDirectory> | undefined;
     const directory = () =>
       (opened ??= import("./directory.ts").then(
@@ -76,7 +76,7 @@ export const tenantsPart = serverPart({
             ...others,
             issuer,
             sets,
-            assertMayAdd,
+            admit,
             store,
             clock,
             httpsPort,

@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import type { CertificateIssuer, Federation } from "../../../control/index.ts";
 import type { NodeReports, ServerWatch, templatesOf } from "../../../daemon/server/index.ts";
 import type { DeclaredMember, PublicAddressBook } from "../../../registry/index.ts";
-import type { Store } from "../../../store/index.ts";
+import type { Compare, Store } from "../../../store/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
 import type { FailingAddresses } from "../../public-addresses/server/part.ts";
@@ -36,8 +36,8 @@ export interface TenantSources
   readonly policies: () => Promise<StoredPolicies>;
   readonly peers: () => Promise<PeerDirectory>;
   readonly sets: () => DeclaredSets | undefined;
-  /** Throws if another feature cannot have tenants now. */
-  readonly assertMayAdd: (action: string) => void;
+  /** Throws if another feature cannot have tenants now. Otherwise returns the conditions under which that stays so. */
+  readonly admit: (action: string) => Promise<readonly Compare[]>;
   readonly publicAddresses: Pick<PublicAddressBook, "owners" | "release" | "refusals">;
   readonly announcements: FailingAddresses;
   readonly watch: Pick<ServerWatch, "overdueNodes" | "roster">;

@@ -88,7 +88,8 @@ async function reported(stored: ShownRoute, options: RemoteOptions): Promise<Sho
   return route;
 }
 
-function describe({ range, networks, nodes, removedNetworks, gateways, unserved }: ShownRoute): string {
+function describe(route: ShownRoute): string {
+  const { range, networks, nodes, removedNetworks, denied = [], gateways, unserved } = route;
   const rows = gateways.map(
     ({ node, state, source = "", furtherSources = [], link, isDefaultRoute, problem }) => [
       node,
@@ -111,6 +112,10 @@ function describe({ range, networks, nodes, removedNetworks, gateways, unserved 
     table(["GATEWAY", "STATE", "SOURCE", "WAY"], rows),
     "",
     `Admitted: ${clients.join(", ") || "nobody"}.`,
+    ...denied.map(
+      (each) =>
+        `Network ${each.network} still denies ${each.range}; \`heddle network update ${shellWord(each.network)} --remove-deny ${shellWord(each.range)}\` opens it.`,
+    ),
     ...(removedNetworks.length > 0
       ? [`Removed since, and not admitted: ${removedNetworks.join(", ")}.`]
       : []),

@@ -55,6 +55,7 @@ export function readRoutes(value: unknown): RouteRecord[] {
 export interface KnownNetwork {
   readonly name: string;
   readonly createdAtMs?: number;
+  readonly deny?: readonly Cidr[];
 }
 
 export function admittedNetworks<Network extends KnownNetwork>(

@@ -56,7 +56,7 @@ function gatewayProblems(state: RouteState): Problem[] {
   const { route, failed } = state;
   const { range, via } = route;
   const names = failed.join(", ");
-  const fix = `repair ${names} as \`heddle route show ${shellWord(range)}\` says, or name other gateways with \`heddle route update ${shellWord(range)} --via NODE\``;
+  const fix = `see in \`heddle route show ${shellWord(range)}\` why ${names} failed; repair that, or name other gateways with \`heddle route update ${shellWord(range)} --via NODE\``;
   if (isUnserved(state))
     return [{ code: "route-without-gateway", summary: `the route ${range} has no working gateway`, fix }];
   if (failed.length === 0 || via.length - failed.length > 1) return [];

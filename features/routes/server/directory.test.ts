@@ -171,6 +171,26 @@ test("a network that is created again under the same name is not admitted, and t
   expect(await problems("route-network-replaced")).toEqual([]);
 });
 
+test("a route shows the parts of it that an admitted network denies", async () => {
+  const { routes, fabric } = await open();
+  await fabric.createNetwork({ name: "lab", pools: [{ cidr: "10.50.0.0/16" }], deny: ["10.0.0.0/16"] });
+  await fabric.updateNetwork("shop", { deny: ["10.0.5.128/25", "10.0.6.0/24"] });
+  expect((await routes.add(lan)).denied).toEqual([{ network: "shop", range: "10.0.5.128/25" }]);
+});
+
+test("an apply that replaces a network admits the new one to the declared route", async () => {
+  const { routes, apply, plan } = await open();
+  const declared = (pool: string) => ({
+    set: "site",
+    networks: [{ name: "lab", pools: [pool] }],
+    routes: [{ ...lan, networks: ["lab"] }],
+  });
+  await apply(declared("10.50.0.0/16"));
+  await apply(declared("10.51.0.0/16"));
+  expect(await routes.get(lan.range)).toMatchObject({ networks: ["lab"], removedNetworks: [] });
+  expect((await plan(declared("10.51.0.0/16"))).steps).toEqual([]);
+});
+
 test("a declaration creates, restores, widens and removes a route", async () => {
   const { routes, apply, plan, restorer } = await open();
   const networks = [{ name: "lab", pools: ["10.50.0.0/16"] }];

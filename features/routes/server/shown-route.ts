@@ -1,9 +1,9 @@
 /** A route as the API returns it: its definition, and what its gateways and clients report. Pure. */
 import * as z from "zod";
 import { models } from "../../../api/index.ts";
-import { cidrFirst, familyOf, isIp, isPublicIp, parseIp } from "../../../base/addr/index.ts";
+import { cidrFirst, cidrOverlaps, familyOf, isIp, isPublicIp, parseIp } from "../../../base/addr/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
-import { type KnownNetwork, type RouteRecord, specOf, whyLostGateway } from "../route.ts";
+import { admittedNetworks, type KnownNetwork, type RouteRecord, specOf, whyLostGateway } from "../route.ts";
 import type { RoutesShare } from "../share.ts";
 
 const gatewayShape = z.strictObject({
@@ -34,6 +34,9 @@ export const shownRouteShape = z
     networks: z.array(z.string()),
     nodes: z.boolean(),
     removedNetworks: z.array(z.string()).describe("Admitted networks that were removed, or created again."),
+    denied: z
+      .array(z.strictObject({ network: z.string(), range: z.string() }))
+      .describe("The denied ranges of admitted networks that overlap the route, and close that part of it."),
     gateways: z.array(gatewayShape),
     unserved: z.array(z.string()).describe("The nodes that no gateway answers."),
   })
@@ -55,6 +58,9 @@ export function showRoute(route: RouteRecord, all: readonly KnownNetwork[], repo
     networks: [...networks],
     nodes,
     removedNetworks: route.networks.map(({ name }) => name).filter((name) => !networks.includes(name)),
+    denied: admittedNetworks(route, all).flatMap(({ name, deny = [] }) =>
+      deny.filter((each) => cidrOverlaps(each, range)).map((each) => ({ network: name, range: each })),
+    ),
     gateways: via.map((node) => showGateway(node, route, reports)),
     unserved: names.filter((name) => reports.shareOf(name)?.unserved.includes(range)),
   };

@@ -66,6 +66,8 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   checkRemoval?(name: string, isLeaving: (title: string, name: string) => boolean): Promise<void>;
   /** Whether a change needs a removal. Such kinds are removed before anything is written, to free what they hold. */
   replaces?(before: Spec, after: Spec): boolean;
+  /** The networks that the member holds by their identity. It is written again after one of them is replaced. */
+  boundNetworks?(spec: Spec): readonly string[];
   /** `before` is absent if the member does not exist. */
   put(spec: Spec, before: Spec | undefined): Promise<unknown>;
   /** Creates many members faster than `put`. It calls `beforeWrite` before each write, and stops if that throws. */

@@ -193,6 +193,7 @@ export function routeKind({ routes }: DeclarationHost): Kind<Entry<"routes">, Ro
       }),
     // A route that leaves must free its range before an overlapping one is written.
     replaces: () => false,
+    boundNetworks: ({ networks }) => networks,
     put: (spec) => routes.put(spec),
     remove: ({ range }) => routes.remove(range),
     // A route whose networks are all gone admits nobody, and cannot be declared.

@@ -112,6 +112,13 @@ export class Planner {
         changes.push({ member, kind, before, action: actionOf(kind, before, member.spec) });
       else if (before) changes.push({ member, kind, before, action: "remove" });
     }
+    const replaced = changes.flatMap(({ member, action }) =>
+      member.section === "networks" && action === "replace" ? member.name : [],
+    );
+    for (const change of changes) {
+      const bound = change.action === "keep" ? change.kind.boundNetworks?.(change.member.spec) : undefined;
+      if (bound?.some((name) => replaced.includes(name))) change.action = "change";
+    }
     return changes;
   }
 

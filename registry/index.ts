@@ -232,13 +232,14 @@ export {
   restoreActions,
 } from "./snapshot/restore-plan.ts";
 export {
+  type BackupOrigin,
   type LeftOut,
   leftOutText,
   SavedOwners,
   type SavedTenant,
   savedTenants,
+  tenantsAt,
   tenantsInStore,
-  tenantsOlderThan,
 } from "./snapshot/saved-owners.ts";
 export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } from "./snapshot/selection.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";

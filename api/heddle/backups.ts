@@ -3,10 +3,10 @@ import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
 import { Shares } from "../../base/queue/index.ts";
 import {
+  type BackupOrigin,
   entryKinds,
   type Rights,
   restoreActions,
-  type SavedTenant,
   type Selection,
   type SnapshotRecord,
 } from "../../registry/index.ts";
@@ -66,8 +66,8 @@ export interface RestoreRequest {
   /** Deletes the selected entries that the records lack. */
   readonly prunes: boolean;
   readonly isDryRun: boolean;
-  /** The time of the backup, and its tenants if it records them. Absent: each entry goes to the current owner of its name. */
-  readonly origin?: { readonly at: string; readonly tenants: readonly SavedTenant[] | undefined } | undefined;
+  /** Absent: each entry goes to the current owner of its name. */
+  readonly origin?: BackupOrigin | undefined;
 }
 
 export interface BackupBackend {

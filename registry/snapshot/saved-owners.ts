@@ -43,11 +43,21 @@ export function savedTenants(tenancy: Tenancy): readonly SavedTenant[] {
   }));
 }
 
+/** The time of a backup, and its tenants if it records them. A client that adopts sends neither. */
+export interface BackupOrigin {
+  readonly at: string;
+  readonly tenants?: readonly SavedTenant[] | undefined;
+}
+
 /**
- * Stands in for the tenants of a snapshot that does not record them: a tenant that is newer than the snapshot owned nothing in it.
- * Tenants that have been removed since stay unknown. Returns undefined if `at` is no time.
+ * Returns the tenants that owned the entries of a backup, or undefined if each entry goes to the current owner of its name.
+ * A snapshot of 0.9.0 records no tenants. Those that are older than it stand in for them, and removed ones stay unknown.
  */
-export function tenantsOlderThan(at: string, tenancy: Tenancy): readonly SavedTenant[] | undefined {
+export function tenantsAt(
+  { at, tenants }: BackupOrigin,
+  tenancy: Tenancy,
+): readonly SavedTenant[] | undefined {
+  if (tenants) return tenants;
   const atMs = Date.parse(at);
   if (Number.isNaN(atMs)) return undefined;
   return savedTenants(tenancy).filter(({ createdAtMs }) => createdAtMs <= atMs);

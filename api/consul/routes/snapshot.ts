@@ -12,7 +12,7 @@ import {
   type SnapshotRecord,
   savedTenants,
   snapshotRecords,
-  tenantsOlderThan,
+  tenantsAt,
 } from "../../../registry/index.ts";
 import type { RouteBackends } from "../../access/route-backends.ts";
 import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
@@ -63,7 +63,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const everything = context.unfiltered(call);
     const tenants = query.flag("adopt", "Invalid value for ?adopt")
       ? undefined
-      : (head.tenants ?? tenantsOlderThan(head.at, everything.tenancy));
+      : tenantsAt(head, everything.tenancy);
     const hasTenants = tenants && tenants.length + everything.tenancy.tenants.size > 0;
     const owners = hasTenants ? new SavedOwners(tenants, everything.tenancy, entriesIn(records)) : undefined;
     if (!everything.tenancy.isEmpty) assertPlaced(everything, records, owners);

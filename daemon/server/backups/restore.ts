@@ -31,7 +31,7 @@ import {
   SavedOwners,
   selectRecords,
   type TxnOperation,
-  tenantsOlderThan,
+  tenantsAt,
   userEntry,
 } from "../../../registry/index.ts";
 import { again, inParts, retry, type Store } from "../../../store/index.ts";
@@ -62,7 +62,7 @@ export async function restoreUserData(
   await registry.barrier();
   const networks = new Set((await pools.networks()).map(({ name }) => name));
   const sets = entriesIn((await store.range(declaredSetsPrefix)).items);
-  const tenants = origin && (origin.tenants ?? tenantsOlderThan(origin.at, registry.tenancy));
+  const tenants = origin && tenantsAt(origin, registry.tenancy);
   const owners = tenants && new SavedOwners(tenants, registry.tenancy, saved);
   const planner = new RestorePlanner({ registry, networks, sets, selection, prunes, owners });
   const steps = planner.plan(saved);

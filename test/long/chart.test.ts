@@ -19,7 +19,7 @@ import { run, tryRun, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import { ApiServer } from "../lab/kubernetes/api-server.ts";
 import { programs } from "../lab/programs.ts";
-import { chartPath, examplesPath, generatedFiles } from "../reference/manifests.ts";
+import { chartPath, examplesPath, renderedFiles } from "../reference/manifests.ts";
 
 const { helm } = programs("helm");
 const api = new ApiServer();
@@ -35,7 +35,7 @@ function template(...values: readonly string[]): string[] {
 }
 
 describe("the chart", () => {
-  test.each(Object.entries(generatedFiles))(
+  test.each(Object.entries(renderedFiles))(
     "%s is current; otherwise run `npm run manifests`",
     (path, text) => {
       expect(readFileSync(join(examplesPath, path), "utf8")).toBe(text());

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { checkPlan, defaultBlockPrefix, defineNetwork, type NetworkSpec } from "./network.ts";
+import { changeNetwork, checkPlan, defaultBlockPrefix, defineNetwork, type NetworkSpec } from "./network.ts";
 import { blocksFrom, isUsable, unusableIn, usableCount } from "./pool-layout.ts";
 
 const define = (pool: NetworkSpec["pools"][number], rest: Partial<NetworkSpec> = {}) =>
@@ -18,10 +18,17 @@ test("an internal network has no direct paths unless its backend is chosen", () 
   expect(backendOf({ policy: "internal", backend: "auto" })).toBe("auto");
 });
 
+test.each(["docker", "swarm"])("the setting %s stays until a change turns it off", (setting) => {
+  const network = define({ cidr: "10.0.0.0/24" }, { [setting]: true });
+  expect(changeNetwork(network, {})).toHaveProperty(setting, true);
+  expect(changeNetwork(network, { [setting]: false })).not.toHaveProperty(setting);
+});
+
 describe("defineNetwork() refuses", () => {
   const bad: readonly [string, NetworkSpec, RegExp][] = [
     ["an empty name", { name: "", pools: [{ cidr: "10.0.0.0/24" }] }, /the name must be/],
     ["a name with a slash", { name: "a/b", pools: [{ cidr: "10.0.0.0/24" }] }, /the name must be/],
+    ["Swarm without IPv4", { name: "a", swarm: true, pools: [{ cidr: "fd00::/64" }] }, /Swarm needs IPv4/],
     ["no pools", { name: "a", pools: [] }, /1-8 pools/],
     ["a pool with host bits", { name: "a", pools: [{ cidr: "10.0.0.1/24" }] }, /write 10.0.0.0\/24/],
     ["loopback", { name: "a", pools: [{ cidr: "127.1.0.0/24" }] }, /loopback/],

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBytes, parseCidr } from "../../base/addr/index.ts";
-import { drawPool, isDefaultRoute, type UsedRange } from "./pool-draw.ts";
+import { drawPool, familiesToDraw, isDefaultRoute, type UsedRange } from "./pool-draw.ts";
 
 const first = () => 0;
 const routes = (...cidrs: readonly string[]): UsedRange[] =>
@@ -71,4 +71,16 @@ describe("drawPool()", () => {
       ),
     );
   });
+});
+
+test.each([
+  [{}, [4, 6]],
+  [{ docker: true }, [4]],
+  [{ swarm: true }, [4]],
+  [{ docker: true, ipv6: true }, [4, 6]],
+  [{ ipv6: false }, [4]],
+  [{ pools: [{ cidr: "10.0.0.0/24" }] }, []],
+  [{ pools: [{ cidr: "10.0.0.0/24" }], ipv6: true }, [6]],
+])("a network with %j gets pools of the families %j", (spec, families) => {
+  expect(familiesToDraw({ pools: [], ...spec })).toEqual(families);
 });

@@ -93,6 +93,16 @@ test("an inventory that is too large leaves out only networks in which the node 
   expect(readInventory("n1", text).networks).toContainEqual(web);
 });
 
+test("a suspended network counts as its real record, unless that has another name or is damaged", () => {
+  const read = (real: object) => {
+    const suspended = { ...web, createdAtMs: 2, original: JSON.stringify(real) };
+    return readInventory("n1", encodeInventory(inventoryOf("n1", [], [suspended]))).networks;
+  };
+  expect(read(web)).toEqual([web]);
+  for (const real of [jobs, { name: "web" }])
+    expect(read(real)).toMatchObject([{ name: "web", createdAtMs: 2 }]);
+});
+
 test.each(Object.keys(inventoryOf("n1", [])))("an inventory without %s is refused", (field) => {
   const text = JSON.stringify({ ...inventoryOf("n1", []), [field]: undefined });
   expect(() => readInventory("n1", text)).toThrow("the report is damaged");

@@ -35,6 +35,7 @@ import {
   type ResponseHeader,
 } from "./proto/gen/etcd_pb.ts";
 import { ReadTimer } from "./read-timer.ts";
+import { SentWrites } from "./sent-writes.ts";
 
 /** Receives the store's record whenever a member is admitted, and is notified of a cluster that went back in time. */
 export interface HistoryWatch {
@@ -89,6 +90,7 @@ export class Cluster {
   readonly #unlisted = new Map<string, Member>();
   readonly #ring: MemberRing;
   readonly #timer: ReadTimer;
+  readonly #writes: SentWrites;
   #clusterId: bigint | undefined;
   #progress: Progress = noProgress;
   #history: HistoryWatch | undefined;
@@ -102,6 +104,7 @@ export class Cluster {
     this.#options = options;
     const { clock, limits, secureContext, followAddresses } = options;
     this.#timer = new ReadTimer(clock, options.roundTrip);
+    this.#writes = new SentWrites(clock, limits);
     this.#ring = new MemberRing({
       clock,
       limits,
@@ -323,7 +326,7 @@ export class Cluster {
         const before = this.#progress;
         const ask = () => this.#timer.around(message, () => member.unary(call, message, metadata, timeoutMs));
         const headerOf = (reply: Output) => linearizableHeader(message as object, reply as object);
-        let answer = await ask();
+        let answer = await (repeatable ? ask() : this.#writes.waitFor(ask()));
         // A member that was paused can give one outdated answer (etcd#20418). A restored etcd stays behind.
         if (repeatable && isBehind(headerOf(answer), before)) answer = await ask();
         this.#checkProgress(headerOf(answer), before, action, !repeatable);
@@ -365,6 +368,7 @@ export class Cluster {
         `${action} got revision ${header.revision} in term ${header.raftTerm}, after revision ${before.revision} in term ${before.term}`,
       );
     if (this.#isAbandoned) throw rolledBack(action, isWrite);
+    if (Number(header.raftTerm) > this.#progress.term) this.#writes.noteElection();
     this.#progress = advance(this.#progress, header);
   }
 

@@ -2,8 +2,10 @@
 export const etcdLimits = {
   /** Timeout of a call with all its attempts. */
   requestTimeoutMs: 5000,
-  /** Timeout of a write that was sent. A write that a lost leader has taken with it costs this time. */
+  /** Timeout of a write that was sent. */
   writeTimeoutMs: 5000,
+  /** Time for which such a write still waits after another reply has shown a new leader. */
+  afterElectionMs: 750,
   /** The first connection with its name look-up, and a long read from a member that responds to a short one. */
   slowTimeoutMs: 30_000,
   /** One attempt of a call that another member may serve. Doubles with each round over all members. */
@@ -53,6 +55,7 @@ export const etcdLimits = {
 export const etcdRoundTrips = {
   requestTimeoutMs: 16,
   writeTimeoutMs: 4,
+  afterElectionMs: 4,
   attemptTimeoutMs: 8,
   connectTimeoutMs: 2,
   pingWaitMs: 16,

@@ -3,7 +3,7 @@
  * refused writes have no effect, and ambiguous writes are reported as such. The watch delivers every change
  * once, in order. Meanwhile two registries write keys in groups, whose histories must be linearizable.
  */
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
@@ -197,6 +197,21 @@ describe("a store over etcd", () => {
     },
     90_000,
   );
+
+  test("ends a write that a lost leader has taken with it after the election, not at its timeout", async () => {
+    const leader = cluster.leader();
+    const follower = await cluster.open("chaos/", {
+      addresses: cluster.addresses.filter((_, index) => index !== leader),
+      etcdLimits: { requestTimeoutMs: 60_000, writeTimeoutMs: 60_000 },
+    });
+    onTestFinished(() => follower.close());
+    cluster.signal(leader, "SIGKILL");
+    const lost = write(follower, put("lost", "1")).catch((error) => error.message);
+    // A server's periodic probe is such a read.
+    await waitFor("a read", () => follower.range("lost"));
+    expect(await lost).toContain("is unknown (etcd has elected another leader meanwhile)");
+    await write(follower, put("next", "1"));
+  });
 
   test("reports an error when no member can be reached, and recovers", async () => {
     for (const index of [0, 1, 2]) await cluster.kill(index);

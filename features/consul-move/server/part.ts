@@ -65,8 +65,8 @@ export const consulMovePart = serverPart({
     return {
       start: follow,
       // Until the switch, a tenant would get Consul's entries. After it, a tenant would close the way back.
-      // The mirror may lag behind another server's import.
       async admitTenant(action) {
+        // The mirror may lag behind another server's import.
         const [item] = await readKeys(store, [moveKey]);
         if (!item || Buffer.from(item.value).includes(finishedStage))
           return { key: moveKey, modRevision: item?.modRevision ?? 0 };

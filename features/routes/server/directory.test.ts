@@ -191,6 +191,18 @@ test("an apply that replaces a network admits the new one to the declared route"
   expect((await plan(declared("10.51.0.0/16"))).steps).toEqual([]);
 });
 
+test("the servers write a declared route only once while its network waits for an apply to replace it", async () => {
+  const { fabric, apply, restorer, record } = await open();
+  const networks = [{ name: "lab", pools: ["10.50.0.0/16"] }];
+  await apply({ set: "site", networks, routes: [{ ...lan, networks: ["lab"] }] });
+  await fabric.deleteNetwork("lab", { force: false });
+  await fabric.createNetwork({ name: "lab", pools: [{ cidr: "10.51.0.0/16" }] });
+  await restorer.check();
+  const restored = await record();
+  await restorer.check();
+  expect(await record()).toEqual(restored);
+});
+
 test("a declaration creates, restores, widens and removes a route", async () => {
   const { routes, apply, plan, restorer } = await open();
   const networks = [{ name: "lab", pools: ["10.50.0.0/16"] }];

@@ -112,13 +112,6 @@ export class Planner {
         changes.push({ member, kind, before, action: actionOf(kind, before, member.spec) });
       else if (before) changes.push({ member, kind, before, action: "remove" });
     }
-    const replaced = changes.flatMap(({ member, action }) =>
-      member.section === "networks" && action === "replace" ? member.name : [],
-    );
-    for (const change of changes) {
-      const bound = change.action === "keep" ? change.kind.boundNetworks?.(change.member.spec) : undefined;
-      if (bound?.some((name) => replaced.includes(name))) change.action = "change";
-    }
     return changes;
   }
 
@@ -199,6 +192,7 @@ export class Planner {
     const { leaving, otherFile, ownerOf, adopts, rights, access, drawn, setsOfTenant } = context;
     const scope = await this.scopeOf(rights);
     const changes = await this.compare(members, leaving);
+    followReplacedNetworks(changes);
     const at = ({ member }: SetChange, check: () => void) => {
       try {
         check();
@@ -324,6 +318,17 @@ function actionOf(kind: Kind, before: object | undefined, after: object): SetCha
   if (!before) return "create";
   if (isDeepStrictEqual(shownOf(kind, before), shownOf(kind, after))) return "keep";
   return kind.replaces?.(before, after) ? "replace" : "change";
+}
+
+/** Only an apply replaces a network, so the servers' own passes over a set skip this. */
+function followReplacedNetworks(changes: readonly SetChange[]): void {
+  const replaced = changes.flatMap(({ member, action }) =>
+    member.section === "networks" && action === "replace" ? member.name : [],
+  );
+  for (const change of changes) {
+    const bound = change.action === "keep" ? change.kind.boundNetworks?.(change.member.spec) : undefined;
+    if (bound?.some((name) => replaced.includes(name))) change.action = "change";
+  }
 }
 
 /** `mask` takes the place of the kind's secret. */

@@ -25,7 +25,9 @@ let [s1, s2, near, far] = [] as unknown as [Host, Host, Host, Host];
 /** In the networks `demo`, `plain` and `secret`, which are admitted, and in `other`, which is not. */
 let [client, neighbour, plain, secret, other] = [] as unknown as [Client, Client, Client, Client, Client];
 
-const linesOf = (host: Host) => host.snapshot().filter((line) => /routes_|747[2-5]|\b253\./.test(line));
+/** Chains, tables and transit addresses. A random address can contain the same digits. */
+const ofRoutes = /routes_|(?<![\w:])747[2-5](?!\w|:\S)|(?<![\d.])253\./;
+const linesOf = (host: Host) => host.snapshot().filter((line) => ofRoutes.test(line));
 
 /** Counts the packets that match at a hook of the host, until the test ends. */
 function counter(host: Host, hook: string, matches: string): () => number {

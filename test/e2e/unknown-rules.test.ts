@@ -168,6 +168,22 @@ describe("iptables", () => {
     ]);
   });
 
+  test.each([
+    ["moves", "FORWARD -j DOCKER-USER; DOCKER-USER -j RETURN; FORWARD $ -j ACCEPT"],
+    [
+      "is added",
+      "FORWARD -j DOCKER-USER; FORWARD $ -j ACCEPT; FORWARD -j DOCKER-USER; DOCKER-USER -j RETURN",
+    ],
+  ])("a jump that %s between the listings of nft and iptables is known", async (_, later) => {
+    const view = viewOf(host);
+    iptables(`FORWARD ${established} -j ACCEPT; FORWARD -j DOCKER-USER; DOCKER-USER -j RETURN`);
+    const run: HostView["run"] = (command) => {
+      if (command[0] === "iptables-nft-save") iptables(later.replace("$", established));
+      return view.run(command);
+    };
+    expect(await readUnknownRules({ ...view, run }, options)).toEqual(allKnown);
+  });
+
   test("a missing program is named if a rule needs it", async () => {
     const view = watched(host, /tables/);
     iptables("FORWARD -s 192.0.2.1 -j DROP");

@@ -74,7 +74,8 @@ test("the printed lines work from other sites, also without the first provider a
     "wireguard-go": "true",
     "fast-path": "true",
   });
-  expect(n1.sh("heddle status || true")).toMatch(/^fast path +ok +active/m);
+  // The agent follows the rules of the restarted Docker within seconds.
+  await expect.poll(() => n1.sh("heddle status || true"), slowly).toMatch(/^fast path +ok +active/m);
   const resolver = () =>
     n1.sh("docker run --rm box sh -c 'while read line; do echo $line; done </etc/resolv.conf'");
   expect(resolver()).toContain("nameserver 169.254.1.1");

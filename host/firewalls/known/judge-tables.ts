@@ -19,10 +19,12 @@ export async function judgeLegacy(
   return { rules: described(unknownRulesOf(table, tunnel), name, title, "") };
 }
 
+/** @param rereadings how often the table is listed again if it changes while it is read */
 export async function judgeTable(
   host: HostView,
   listed: ListedTable,
   tunnel: Tunnel | undefined,
+  rereadings = 2,
 ): Promise<Partial<UnknownRules>> {
   const { family, name } = listed;
   const title = `${family} ${shown(name)}`;
@@ -31,6 +33,9 @@ export async function judgeTable(
   const found = table && !isBridge ? unknownRulesOf(table, tunnel) : [];
   const filtersBridges = isBridge && !!table?.bases.some((base) => table.rulesOf(base.name).length > 0);
   if (table && found.length === 0 && !filtersBridges) return {};
+  const isThis = (other: ListedTable) => other.family === family && other.name === name;
+  const again = table?.isTorn && rereadings > 0 && (await listTables(host, tunnel))?.find(isThis);
+  if (again) return judgeTable(host, again, tunnel, rereadings - 1);
   // The JSON of nft 1.0.6 has neither the flags of a table nor the links of a chain.
   const text = await listed.text();
   if (/^table .*\n(?:\tcomment .*\n)?\tflags .*\bdormant\b/.test(text ?? "")) return {};
@@ -38,7 +43,7 @@ export async function judgeTable(
     return { unread: [lacking(title, table.lacks)] };
   if (table) return { rules: described(found, name, title, text ?? ""), filtersBridges };
   const remaining = await listTables(host, tunnel);
-  if (remaining?.every((table) => table.family !== family || table.name !== name)) return {};
+  if (remaining && !remaining.some(isThis)) return {};
   return { unread: [`the table ${title}`] };
 }
 

@@ -3,6 +3,7 @@
  * silently omits what it cannot express. That program only adds the options of iptables' extensions, which the JSON lacks.
  */
 import type { HostView } from "../../doctor/host-view.ts";
+import { wordsOf } from "../filter/iptables-rules.ts";
 import { iptablesRule, iptablesTable, iptablesTables, savedChains } from "./iptables.ts";
 import { type ListedTable, listJson, type Objects, wholeChainsMax } from "./listing.ts";
 import { hasExtension, type Json, nftRules, setsIn, statementsAddedBy } from "./nft.ts";
@@ -11,6 +12,8 @@ import type { Rule, Table } from "./walk.ts";
 export interface ReadTable extends Table {
   /** A program that was needed for some rules, and is missing or failed. */
   readonly lacks: string | undefined;
+  /** The two programs listed different rules for a chain, as when it changed in between. Its extensions are unknown then. */
+  readonly isTorn: boolean;
 }
 
 /** The maximum number of chains and sets of one table that are listed one by one. */
@@ -75,6 +78,7 @@ async function readChains(
   const withElements = new Set<string>();
   const rules = new Map<string, readonly Rule[]>();
   const reached = new Set(bases.map(({ name }) => name));
+  let isTorn = false;
   for (const chain of reached) {
     if (!statements.has(chain) && !(await list("chain", chain))) return undefined;
     const ofChain = statements.get(chain) ?? [];
@@ -87,17 +91,29 @@ async function readChains(
       withElements.add(name);
     }
     const texts = ofChain.some(hasExtension) ? await saved.of(chain) : [];
-    // Both listings have one entry per rule, unless the chain has changed in between.
-    const textOf = (index: number) => (texts.length === ofChain.length ? texts[index] : undefined);
+    const isPaired = arePaired(ofChain, texts);
+    isTorn ||= texts.length > 0 && !isPaired;
     const parsed = ofChain.flatMap((rule, index) => {
-      const text = hasExtension(rule) ? textOf(index) : undefined;
-      const target = `${((rule.at(-1)?.["jump"] ?? rule.at(-1)?.["goto"]) as Json | undefined)?.["target"]}`;
-      return nftRules(rule, sets, text === undefined ? undefined : iptablesRule(text, new Set([target])));
+      const text = isPaired && hasExtension(rule) ? texts[index] : undefined;
+      const chains = new Set([targetOf(rule)]);
+      return nftRules(rule, sets, text === undefined ? undefined : iptablesRule(text, chains));
     });
     rules.set(chain, parsed);
     for (const { verdict } of parsed) if (verdict && "chain" in verdict) reached.add(verdict.chain);
   }
-  return { family, bases, rulesOf: (chain) => rules.get(chain) ?? [], lacks: saved.lacks };
+  return { family, bases, rulesOf: (chain) => rules.get(chain) ?? [], lacks: saved.lacks, isTorn };
+}
+
+/** Both listings have one entry per rule. Their number is not enough, because Docker moves its jumps at each start. */
+function arePaired(rules: readonly (readonly Json[])[], texts: readonly string[]): boolean {
+  const jumpsAlike = (target: string | undefined, index: number) =>
+    target === undefined || wordsOf(texts[index] ?? "").includes(target);
+  return texts.length === rules.length && rules.map(targetOf).every(jumpsAlike);
+}
+
+function targetOf(rule: readonly Json[]): string | undefined {
+  const jump = (rule.at(-1)?.["jump"] ?? rule.at(-1)?.["goto"]) as Json | undefined;
+  return jump && `${jump["target"]}`;
 }
 
 /** The rules of one table as iptables-nft prints them. */

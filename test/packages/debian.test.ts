@@ -309,9 +309,12 @@ test("join leaves no trace of a refused token, continues after a kill, and readm
 test("a restart of the wrong unit is refused, and the node stays in its fabric", async () => {
   expect(debian.tryRun(["systemctl", "restart", "heddle"]).status).toBe(1);
   await waitFor("the agent", () => /^server +ok/m.test(heddle("status")) || undefined);
-  expect(debian.tryRun(["systemctl", "is-active", "heddle", "heddle-agent"]).stdout).toMatch(
-    /^(inactive|failed)\nactive\n$/,
-  );
+  // The agent answers before it tells systemd that all its parts have started.
+  await expect
+    .poll(() => debian.tryRun(["systemctl", "is-active", "heddle", "heddle-agent"]).stdout, {
+      timeout: 30_000,
+    })
+    .toMatch(/^(inactive|failed)\nactive\n$/);
   expect(existsSync(inMachine("var/lib/heddle/store.sqlite"))).toBe(false);
   debian.run(["journalctl", "--sync"]);
   expect(debian.run(["journalctl", "--unit=heddle", "--lines=20"])).toContain("use the unit heddle-agent");

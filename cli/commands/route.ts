@@ -114,7 +114,7 @@ function describe(route: ShownRoute): string {
     `Admitted: ${clients.join(", ") || "nobody"}.`,
     ...denied.map(
       (each) =>
-        `Network ${each.network} still denies ${each.range}; \`heddle network update ${shellWord(each.network)} --remove-deny ${shellWord(each.range)}\` opens it.`,
+        `Network ${each.network} still denies ${each.range}; \`heddle network update ${shellWord(each.network)} --remove-deny ${shellWord(each.range)}\` opens all of that range.`,
     ),
     ...(removedNetworks.length > 0
       ? [`Removed since, and not admitted: ${removedNetworks.join(", ")}.`]

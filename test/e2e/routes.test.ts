@@ -214,6 +214,9 @@ describe("a route opens only what it names", () => {
   test("denied ranges and policies apply as before", async () => {
     await site.change(`network update plain --deny ${lan.db4}/32`);
     expect(await sourceAt(plain.container, lan.db4)).toBeUndefined();
+    expect(near.run(near.heddle("route", "show", lan.range4))).toContain(
+      `Network plain still denies ${lan.db4}/32; \`heddle network update plain --remove-deny ${lan.db4}/32\` opens all`,
+    );
     site.cluster.fabric.applyPolicy("closed", { podSelector: {}, policyTypes: ["Egress"] });
     await allApplied(near);
     expect(await sourceAt(client.container, lan.db4)).toBeUndefined();

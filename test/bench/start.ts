@@ -3,6 +3,7 @@
  * (idle-memory.ts). Heddle starts through `cli/heddle`, as it does for users. It alternates with etcd, which also creates a store,
  * syncs it and listens. The first start of each is not counted: it fills the compile cache.
  */
+import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -37,18 +38,22 @@ const etcd: Subject = {
   isReady: async () => (await fetch("http://127.0.0.1:2379/health")).ok,
 };
 
+const agent = ours("agent", ["agent", "--no-docker", "--insecure", "--server", serverGrpc]);
+/** The server refuses a new data directory under the name of a node that it knows. */
+const newName = () => ["--node", `node-${randomUUID()}`];
+
 const subjects: readonly (Subject & { readonly budgets: Partial<Start> })[] = [
   { ...ours("up", ["up", "--no-docker"]), budgets: { readyMs: 700 } },
   { ...ours("up_grpc", ["up", "--no-docker", "--grpc", grpc]), budgets: { readyMs: 700 } },
   { ...ours("server", ["server"]), budgets: {} },
-  { ...ours("agent", ["agent", "--no-docker", "--insecure", "--server", serverGrpc]), budgets: {} },
+  { ...agent, command: (directory) => [...agent.command(directory), ...newName()], budgets: {} },
 ];
 
 function ours(name: string, args: readonly string[]): Subject {
   return {
     name,
     command: (directory) => [heddle, ...args, ...places(directory), "--json"],
-    isReady: ({ stdout }) => stdout.includes("\n"),
+    isReady: ({ stdout }) => stdout.includes("\n") && !JSON.parse(stdout).notJoined,
   };
 }
 

@@ -73,9 +73,10 @@ async function fill(
   });
   const file = join(cluster.lab.directory, "flows");
   writeFileSync(file, lines.join(""));
-  expect(await n1.runAsync(["conntrack", "--load-file", file], { timeoutMs: 200_000 })).toMatchObject({
-    status: 0,
+  const { status: exit, stderr } = await n1.runAsync(["conntrack", "--load-file", file], {
+    timeoutMs: 200_000,
   });
+  expect(exit, stderr).toBe(0);
 }
 
 /** Resolves when some container probes have passed the place of the refusal, which takes a few seconds. */
@@ -90,6 +91,7 @@ async function probesPass(source: string): Promise<void> {
 
 const ipv4 = ({ addresses }: Box) => addresses.find((ip) => ip.includes(".")) ?? "";
 const problems = () => cluster.fabric.component(n1, "conntrack")?.problems ?? [];
+const entries = () => Number(n1.run(["conntrack", "--count"]));
 const listed = () => n1.tryRun(["nft", "list", "table", ...table]).stdout;
 const as = async (team: Team, ...args: string[]) =>
   (
@@ -195,7 +197,9 @@ test("the fix ends the refusal, and the table goes", async () => {
   expect(listed()).toBe("");
   expect(await connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
   await expect.poll(() => problemsOf("crawl")).toEqual([]);
-}, 150_000);
+  // The refusal ends at three quarters, while the agent still deletes the container's entries.
+  await expect.poll(entries, { timeout: 150_000, interval: 1000 }).toBeLessThan(max / 100);
+}, 300_000);
 
 test("entries that Linux can evict cause no refusal", async () => {
   await fill(ipv4(plain), 0.9, { status: "SEEN_REPLY" });

@@ -242,7 +242,7 @@ spec:
       terminationGracePeriodSeconds: 10
       initContainers:
         - name: install-plugin
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args: [cni, install, --network=pods, --no-verify, --no-with-status, --first]
           securityContext:
@@ -254,7 +254,7 @@ spec:
             - { name: cni-conf, mountPath: /etc/cni/net.d }
       containers:
         - name: agent
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -336,7 +336,7 @@ spec:
       initContainers:
         # The kubelet creates the directory for root.
         - name: own-directory
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           command: [chown, -R, "65532:65532", /var/lib/heddle]
           securityContext:
@@ -347,7 +347,7 @@ spec:
             - { name: data, mountPath: /var/lib/heddle }
         # An empty store must not assign the addresses of running pods again.
         - name: prepare-store
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args:
             - kubernetes
@@ -374,7 +374,7 @@ spec:
             - { name: run, mountPath: /run/heddle }
       containers:
         - name: server
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args:
             - server

@@ -19,6 +19,7 @@ const commits = {
   "0.7.0": "6701313313e1aa6cff7aa4868270a4c610dd162d",
   "0.8.0": "1d7ad2f306a871da99a180db6736ae0a925fdcf7",
   "0.9.0": "bb31ff5b97f750f95345f2f41bf0f654271c043a",
+  "0.10.0": "08f680e36caa9a2f7b2b474d350d59cbf133ee0f",
 } as const;
 
 export interface EarlierRelease {
@@ -36,7 +37,7 @@ export function earlierRelease(version: EarlierRelease["version"]): EarlierRelea
 }
 
 /** The latest release before this checkout. */
-export const previous = earlierRelease("0.9.0");
+export const previous = earlierRelease("0.10.0");
 
 /** Returns the path of the release's `heddle` command. */
 export function programOf(release: EarlierRelease): string {

@@ -70,7 +70,7 @@ spec:
       initContainers:
         # Fails while Heddle is installed, so that the steps below do not run.
         - name: begin
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args: [kubernetes, begin-removal, --namespace=kube-system, --node=$(NODE_NAME)]
           env:
@@ -87,7 +87,7 @@ spec:
             capabilities: { drop: [ALL] }
             seccompProfile: { type: RuntimeDefault }
         - name: remove-plugin
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args: [cni, uninstall]
           securityContext:
@@ -98,7 +98,7 @@ spec:
             - { name: cni-bin, mountPath: /opt/cni/bin }
             - { name: cni-conf, mountPath: /etc/cni/net.d }
         - name: purge
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args: [down, --purge, --data-dir=/host/var/lib/heddle-agent]
           securityContext: { privileged: true }
@@ -106,7 +106,7 @@ spec:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
             - { name: run, mountPath: /run/heddle }
         - name: remove-data
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           command: [rm, -rf, /host/var/lib/heddle-agent, /host/var/lib/heddle-server]
           securityContext:
@@ -117,7 +117,7 @@ spec:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
       containers:
         - name: done
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           command: [sleep, infinity]
           securityContext:
@@ -159,7 +159,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: finish
-          image: heddle:0.10.0
+          image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
           args: [kubernetes, finish-removal, --namespace=kube-system]
           securityContext:

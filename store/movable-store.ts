@@ -131,6 +131,16 @@ export class MovableStore implements Store {
     return this.#current.members?.(timeoutMs) ?? [];
   }
 
+  /** A copy in etcd gets its seal when the move begins, so the level must not change during a move. */
+  async seal(level: number): Promise<void> {
+    if (this.#moving && this.#current === this.#embedded)
+      throw new FabricError(
+        "STORE_UNAVAILABLE",
+        "seal the store: it is moving to etcd; try again afterwards",
+      );
+    await this.#current.seal?.(level);
+  }
+
   /** Ends a move that is in progress. */
   async close(): Promise<void> {
     this.#ending.abort(storeClosed("move the store"));

@@ -165,6 +165,11 @@ export interface Store {
   revokeLease(lease: string): Promise<void>;
   /** Asks every member of a shared engine whether it works. Never rejects. */
   members?(timeoutMs: number): Promise<readonly StoreMember[]>;
+  /**
+   * Makes releases below this level refuse a shared engine (level.ts). Call it before you write the level's key.
+   * @throws STORE_UNAVAILABLE
+   */
+  seal?(level: number): Promise<void>;
   /** Completes acknowledged writes and closes files and sockets. */
   close(): Promise<void>;
 }

@@ -69,6 +69,7 @@ export class WriteWatch {
       range: store.range.bind(store),
       watch: store.watch.bind(store),
       keepAlive: store.keepAlive.bind(store),
+      seal: async (level) => store.seal?.(level),
       close: () => {
         // A trial write that hangs must not delay the stop.
         this.#trials.stop();

@@ -18,6 +18,7 @@ export class StoreTimes {
       grantLease: (ttlMs) => store.grantLease(ttlMs),
       keepAlive: (lease) => store.keepAlive(lease),
       revokeLease: (lease) => store.revokeLease(lease),
+      seal: async (level) => store.seal?.(level),
       close: () => store.close(),
     };
   }

@@ -39,7 +39,7 @@ import type {
 import { Appender } from "./appender.ts";
 import { type ConsulAccess, ConsulApi } from "./consul-api.ts";
 import { HoldWatch, stages } from "./hold.ts";
-import { type Identity, identify, isRename, renameStore } from "./identity.ts";
+import { identify, isRename, renameStore, sealStore } from "./identity.ts";
 import { expireLeases } from "./lease-expiry.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { type ConsulLimits, consulLimits } from "./limits.ts";
@@ -48,7 +48,7 @@ import { LogKeys } from "./log-keys.ts";
 import { followLog } from "./log-tail.ts";
 import { MemberProbe } from "./member-probe.ts";
 import type { Repeat } from "./repeat.ts";
-import { loadSnapshot, Replica, type ReplicaState } from "./replica.ts";
+import { type Identity, loadSnapshot, Replica, type ReplicaState } from "./replica.ts";
 import { Snapshots } from "./snapshots.ts";
 
 export interface ConsulStoreOptions extends StoreOptions, ConsulAccess {
@@ -86,9 +86,9 @@ export class ConsulStore implements Store {
   #isRolledBack = false;
   #closing: Promise<void> | undefined;
 
-  private constructor(parts: Parts, { id, recordIndex }: Identity, initial: ReplicaState) {
+  private constructor(parts: Parts, identity: Identity, initial: ReplicaState) {
     const { api, keys, clock, limits, consulLimits: times, newId } = parts;
-    this.id = id;
+    this.id = identity.id;
     this.#parts = parts;
     this.#members = new MemberProbe(api.agents);
     this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#replica.current.state.leases.size);
@@ -106,7 +106,7 @@ export class ConsulStore implements Store {
       {
         api,
         keys,
-        recordIndex,
+        identity,
         hub: this.#hub,
         onEntry: (writer, outcomes) => {
           if (isRename(writer)) this.#replica.catchUp().catch(() => undefined);
@@ -247,6 +247,12 @@ export class ConsulStore implements Store {
 
   members(timeoutMs: number): Promise<readonly StoreMember[]> {
     return this.#members.members(timeoutMs);
+  }
+
+  async seal(level: number): Promise<void> {
+    this.#assertOpen("seal the store");
+    await sealStore(this.#parts.api, this.#parts.keys, this.id, level);
+    await this.#replica.catchUp();
   }
 
   close(): Promise<void> {

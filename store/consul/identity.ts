@@ -5,19 +5,13 @@
  */
 
 import type { StoreLimits } from "../core/limits.ts";
-import type { RollbackOptions } from "../core/rollback.ts";
-import { decodeStoreRecord, encodeStoreRecord, foreignKeys } from "../core/store-record.ts";
+import { type RollbackOptions, rolledBack } from "../core/rollback.ts";
+import { decodeStoreRecord, encodeStoreRecord, foreignKeys, isSealedAt } from "../core/store-record.ts";
 import { WatchHub } from "../core/watch-hub.ts";
 import type { ConsulApi } from "./consul-api.ts";
 import { type Command, encodeCommand, encodeEntry } from "./log-entry.ts";
 import type { LogKeys } from "./log-keys.ts";
-import { loadSnapshot, Replica } from "./replica.ts";
-
-export interface Identity {
-  readonly id: string;
-  /** Consul's index of the record. */
-  readonly recordIndex: number | undefined;
-}
+import { type Identity, loadSnapshot, Replica } from "./replica.ts";
 
 /** @throws STORE_CORRUPT, STORE_SCHEMA_NEWER, and errors of the requests */
 export async function identify(
@@ -36,6 +30,18 @@ export async function identify(
   }
   const { id } = decodeStoreRecord(Buffer.from(record?.value ?? ""), keys.prefix);
   return { id, recordIndex: record?.index };
+}
+
+/** Stores the level in the record of the open store `id`. @throws STORE_UNAVAILABLE, and errors of the requests */
+export async function sealStore(api: ConsulApi, keys: LogKeys, id: string, level: number): Promise<void> {
+  for (;;) {
+    const record = (await api.together([keys.store])).get(keys.store);
+    const stored = record && decodeStoreRecord(Buffer.from(record.value), keys.prefix);
+    if (stored?.id !== id) throw rolledBack(`seal store "${keys.prefix}"`, false);
+    if (isSealedAt(stored, level)) return;
+    const value = encodeStoreRecord({ ...stored, level }).toString();
+    if (await api.replace({ key: keys.store, index: record?.index }, value, [])) return;
+  }
 }
 
 /** Prefix of the writer of such an entry; a server that applies it checks the record at once. */
@@ -63,13 +69,14 @@ export async function renameStore(
 ): Promise<void> {
   for (;;) {
     const record = (await api.together([keys.store])).get(keys.store);
-    if (record && decodeStoreRecord(Buffer.from(record.value), keys.prefix).id !== id) return;
+    const stored = record && decodeStoreRecord(Buffer.from(record.value), keys.prefix);
+    if (stored && stored.id !== id) return;
     const ignore = () => undefined;
     const replica = new Replica(
       {
         api,
         keys,
-        recordIndex: record?.index,
+        identity: { id, recordIndex: record?.index },
         hub: new WatchHub(limits, 0, false),
         onEntry: ignore,
         onJump: ignore,
@@ -85,7 +92,7 @@ export async function renameStore(
       { kind: "txn", txn: { success: puts } },
     ];
     const entry = encodeEntry(`${renamer}${newId()}`, commands.map(encodeCommand));
-    const value = encodeStoreRecord({ id: newId(), history: "" }).toString();
+    const value = encodeStoreRecord({ id: newId(), history: "", level: stored?.level }).toString();
     if (await api.createGuarded(keys.entry(seq + 1), entry, replica.guards, { key: keys.store, value }))
       return;
   }

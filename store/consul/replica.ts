@@ -5,13 +5,14 @@
  * the log when it was called. Trimmed entries are part of a snapshot. A replica that was disconnected for longer loads
  * that snapshot, and its watches end with STORE_COMPACTED.
  *
- * The store's record and the last applied entry never change, although the entry may be trimmed behind a later
+ * The store's record changes only by a seal. The last applied entry never changes, although it may be trimmed behind a later
  * snapshot. Otherwise Consul was restored from a backup: `catchUp` compares both each time.
  */
 
 import { rolledBack } from "../core/rollback.ts";
 import { SharedRound } from "../core/shared-round.ts";
 import { restoreState } from "../core/state.ts";
+import { storeRecordOf } from "../core/store-record.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { ConsulApi, Found, Guard } from "./consul-api.ts";
 import { applyCommand, decodeEntry, decodeSnapshot, type LogState, type Outcome } from "./log-entry.ts";
@@ -27,10 +28,15 @@ export interface ReplicaState extends LogState {
   readonly index?: number;
 }
 
+export interface Identity {
+  readonly id: string;
+  /** Consul's index of the store's record, which is rewritten when the store gets a new id or a seal. */
+  readonly recordIndex: number | undefined;
+}
+
 export interface ReplicaOptions {
   readonly api: ConsulApi;
-  /** Consul's index of the store's record, which is rewritten when the store gets a new id. */
-  readonly recordIndex: number | undefined;
+  readonly identity: Identity;
   readonly keys: LogKeys;
   readonly hub: WatchHub;
   readonly onEntry: OnEntry;
@@ -43,6 +49,7 @@ export interface ReplicaOptions {
 export class Replica {
   readonly #options: ReplicaOptions;
   #current: ReplicaState;
+  #recordIndex: number | undefined;
   /** Index of the snapshots' head, as of the last `catchUp`. */
   #headIndex: number | undefined;
   readonly #rounds = new SharedRound(() => this.#catchUp());
@@ -50,6 +57,7 @@ export class Replica {
   constructor(options: ReplicaOptions, initial: ReplicaState) {
     this.#options = options;
     this.#current = initial;
+    this.#recordIndex = options.identity.recordIndex;
   }
 
   get current(): ReplicaState {
@@ -66,9 +74,9 @@ export class Replica {
 
   /** Keys that stay unchanged as long as Consul holds the same store. */
   get history(): readonly Guard[] {
-    const { keys, recordIndex } = this.#options;
+    const { keys } = this.#options;
     const { seq, index } = this.#current;
-    const record = { key: keys.store, index: recordIndex };
+    const record = { key: keys.store, index: this.#recordIndex };
     return seq === 0 ? [record] : [record, { key: keys.entry(seq), index }];
   }
 
@@ -117,13 +125,17 @@ export class Replica {
 
   /** The last entry is unknown or something has changed: the entry was trimmed, or the log belongs to another store. */
   async #findLast(): Promise<void> {
-    const { api, keys, recordIndex, onRolledBack } = this.#options;
+    const { api, keys, identity, onRolledBack } = this.#options;
     const { seq, index } = this.#current;
     const found = await api.together([keys.store, keys.entry(seq), keys.snapshotHead]);
     // An entry may have been applied in the meantime.
     if (this.#current.seq !== seq) return;
     const last = found.get(keys.entry(seq));
-    const isOurs = found.get(keys.store)?.index === recordIndex;
+    const record = found.get(keys.store);
+    const isLater = record !== undefined && record.index > (this.#recordIndex ?? 0);
+    if (isLater && storeRecordOf(Buffer.from(record.value))?.id === identity.id)
+      this.#recordIndex = record.index;
+    const isOurs = record?.index === this.#recordIndex;
     const isTrimmed = !last && snapshotSeq(found.get(keys.snapshotHead)?.value) > seq;
     if (isOurs && isTrimmed) {
       await this.#reload();

@@ -1,7 +1,8 @@
 /** The record that marks the prefix of a shared engine as a Heddle store and identifies the store. */
 import { FabricError } from "../../base/errors/index.ts";
+import { assertKnownFormat, formatAt, levels } from "../level.ts";
 
-/** Only a moved store has format 2. Earlier releases must refuse it, because they would report etcd's own revisions. */
+/** The formats of a store without a level. */
 const formats = { plain: 1, moved: 2 } as const;
 
 export interface StoreRecord {
@@ -16,10 +17,12 @@ export interface StoreRecord {
   readonly move?: string;
   /** Set while the embedded store may still be the fabric's store. */
   readonly isCopy?: boolean;
+  /** The level at which the store is sealed. It is stored as the format. */
+  readonly level?: number | undefined;
 }
 
-export function encodeStoreRecord({ id, history, term, members, move, isCopy }: StoreRecord): Buffer {
-  const format = move === undefined ? formats.plain : formats.moved;
+export function encodeStoreRecord({ id, history, term, members, move, isCopy, level }: StoreRecord): Buffer {
+  const format = formatAt(level, move === undefined ? formats.plain : formats.moved);
   return Buffer.from(JSON.stringify({ format, id, history, term, members, move, isCopy }));
 }
 
@@ -32,14 +35,9 @@ export function decodeStoreRecord(value: Uint8Array, prefix: string): StoreRecor
     record = {};
   }
   const { format: version, id, history, term, members, move, isCopy } = record;
-  if (typeof version === "number" && version > formats.moved) {
-    throw new FabricError(
-      "STORE_SCHEMA_NEWER",
-      `open store "${prefix}": its format ${version} is newer than the supported format ${formats.moved}`,
-      { fix: "install a newer release", details: { prefix, version, known: formats.moved } },
-    );
-  }
-  const format = typeof move === "string" ? formats.moved : formats.plain;
+  if (typeof version === "number") assertKnownFormat(`"${prefix}"`, version);
+  const level = typeof version === "number" && version > levels.previous ? version : undefined;
+  const format = formatAt(level, typeof move === "string" ? formats.moved : formats.plain);
   if (version === format && typeof id === "string" && typeof history === "string")
     return {
       id,
@@ -48,11 +46,25 @@ export function decodeStoreRecord(value: Uint8Array, prefix: string): StoreRecor
       ...(Array.isArray(members) && { members: members.map(String) }),
       ...(typeof move === "string" && { move }),
       ...(isCopy === true && { isCopy }),
+      ...(level && { level }),
     };
   throw new FabricError("STORE_CORRUPT", `open store "${prefix}": its record ${prefix}store is damaged`, {
     fix: "restore it, or use another --store-prefix",
     details: { prefix },
   });
+}
+
+/** Returns undefined for a record that is damaged or too new. */
+export function storeRecordOf(value: Uint8Array): StoreRecord | undefined {
+  try {
+    return decodeStoreRecord(value, "");
+  } catch {
+    return undefined;
+  }
+}
+
+export function isSealedAt(record: StoreRecord, level: number): boolean {
+  return (record.level ?? levels.previous) === level;
 }
 
 export function foreignKeys(prefix: string): FabricError {

@@ -5,10 +5,9 @@
 import { createSecureContext, type SecureContext } from "node:tls";
 import { create, type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import { tlsTrust } from "../../base/files/index.ts";
-import { encodeStoreRecord } from "../core/store-record.ts";
+import { encodeStoreRecord, storeRecordOf } from "../core/store-record.ts";
 import { defaultStorePrefix } from "../engine-access.ts";
 import { call } from "./calls.ts";
-import { storeRecordIn } from "./identity.ts";
 import { Keyspace } from "./keyspace.ts";
 import { etcdLimits } from "./limits.ts";
 import { Member } from "./member.ts";
@@ -111,7 +110,7 @@ export class EtcdAdmin {
    */
   async recordVoters(at: string, ids: readonly string[]): Promise<boolean> {
     const [kv] = (await this.#readRecord(at)).kvs;
-    const record = kv && storeRecordIn(kv);
+    const record = kv && storeRecordOf(kv.value);
     if (!kv || !record) return true;
     const request = {
       compare: [wireCompare(storeKey, { modRevision: Number(kv.modRevision) })],

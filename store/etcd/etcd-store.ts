@@ -24,6 +24,7 @@ import { replacementWrites, restoring } from "../core/replacement.ts";
 import { type RollbackOptions, rolledBack } from "../core/rollback.ts";
 import { isReadOnly } from "../core/state.ts";
 import { leaseEnded, storeClosed } from "../core/state-store.ts";
+import { storeRecordOf } from "../core/store-record.ts";
 import { WatchHub } from "../core/watch-hub.ts";
 import type {
   Lease,
@@ -39,14 +40,7 @@ import type {
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import { type Connection, connectionOf, type EtcdStoreOptions } from "./connection.ts";
-import {
-  type Identity,
-  identify,
-  noteMembers,
-  noteProgress,
-  renameStore,
-  storeRecordIn,
-} from "./identity.ts";
+import { type Identity, identify, noteMembers, noteProgress, renameStore, sealStore } from "./identity.ts";
 import { LeaseStream } from "./lease-stream.ts";
 import { probeMembers } from "./member-probe.ts";
 import { evidenceOfForce, mayBeForced, votersIn } from "./membership.ts";
@@ -121,7 +115,7 @@ export class EtcdStore implements Store {
     });
     cluster.watchHistory({
       record: async (record, header, members) => {
-        const known = record && storeRecordIn(record)?.members;
+        const known = record && storeRecordOf(record.value)?.members;
         const force = mayBeForced(known) && evidenceOfForce(known, await votersIn(members()));
         if (force) this.#endRolledBack(force);
         if (force || !this.#isOurs(record))
@@ -277,6 +271,11 @@ export class EtcdStore implements Store {
     return members;
   }
 
+  async seal(level: number): Promise<void> {
+    this.#assertOpen("seal the store");
+    await sealStore(this.#parts.cluster, this.#parts.space, this.id, level);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -302,7 +301,7 @@ export class EtcdStore implements Store {
 
   /** Returns whether the record in etcd names this store. A damaged record proves nothing. */
   #isOurs(record: KeyValue | undefined): boolean {
-    const named = record && storeRecordIn(record)?.id;
+    const named = record && storeRecordOf(record.value)?.id;
     if (record && (named === undefined || named === this.id)) return true;
     this.#endRolledBack(record ? "another server has given it a new id" : "its record is gone");
     return false;

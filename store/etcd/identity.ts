@@ -13,8 +13,15 @@
 
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import type { RollbackOptions } from "../core/rollback.ts";
-import { decodeStoreRecord, encodeStoreRecord, foreignKeys, type StoreRecord } from "../core/store-record.ts";
+import { type RollbackOptions, rolledBack } from "../core/rollback.ts";
+import {
+  decodeStoreRecord,
+  encodeStoreRecord,
+  foreignKeys,
+  isSealedAt,
+  type StoreRecord,
+  storeRecordOf,
+} from "../core/store-record.ts";
 import { successorId } from "../core/succession.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
@@ -73,16 +80,13 @@ export async function identify(
       return { id: stored.id, revision: Number(header?.revision), created: false, isMoved };
     }
     if (!kv && !(await isEmpty(cluster, space, header, action))) throw foreignKeys(space.prefix);
-    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored?.move);
+    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored);
     const marks = kv && rollback ? rollback.marks() : [];
     const made = await writeRecord(cluster, space, kv, record, marks, action);
     if (made?.succeeded)
       return { id: record.id, revision: Number(made.header?.revision), created: !kv, isMoved };
   }
-  throw new FabricError(
-    "STORE_UNAVAILABLE",
-    `${action}: the identity record could not be written; try again`,
-  );
+  throw unwritten(action);
 }
 
 /**
@@ -93,14 +97,14 @@ export async function claimForMove(
   cluster: Etcd,
   space: Keyspace,
   id: string,
-  move: string,
+  origin: Pick<StoreRecord, "move" | "level">,
 ): Promise<number> {
   const action = `claim the prefix "${space.prefix}" in etcd`;
   const { kvs, header } = await readRecord(cluster, space, action);
   const [kv] = kvs;
-  const stored = kv && storeRecordIn(kv);
+  const stored = kv && storeRecordOf(kv.value);
   if ((stored?.isCopy && stored.id === id) || (await isEmpty(cluster, space, header, action))) {
-    const record = { ...newRecord(id, cluster, header, await votingMembers(cluster), move), isCopy: true };
+    const record = { ...newRecord(id, cluster, header, await votingMembers(cluster), origin), isCopy: true };
     const request = create(TxnRequestSchema, {
       compare: [wireCompare(space.storeKey, { modRevision: Number(kv?.modRevision ?? 0n) })],
       success: [
@@ -135,10 +139,23 @@ export async function renameStore(
     const stored = kv && decodeStoreRecord(kv.value, space.prefix);
     if (stored && stored.id !== id) return;
     const members = await votingMembers(cluster);
-    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored?.move);
+    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored);
     const made = await writeRecord(cluster, space, kv, record, marks(), action);
     if (made?.succeeded) return;
   }
+}
+
+/** Stores the level in the record of the open store `id`. @throws STORE_UNAVAILABLE, and errors of the calls */
+export async function sealStore(cluster: Etcd, space: Keyspace, id: string, level: number): Promise<void> {
+  const action = `seal store "${space.prefix}"`;
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const [kv] = (await readRecord(cluster, space, action)).kvs;
+    const stored = kv && decodeStoreRecord(kv.value, space.prefix);
+    if (stored?.id !== id) throw rolledBack(action, false);
+    if (isSealedAt(stored, level)) return;
+    await writeRecord(cluster, space, kv, { ...stored, level }, [], action);
+  }
+  throw unwritten(action);
 }
 
 /**
@@ -152,7 +169,7 @@ export async function noteProgress(
   header: ResponseHeader | undefined,
   members?: readonly string[],
 ): Promise<boolean> {
-  const stored = storeRecordIn(kv);
+  const stored = storeRecordOf(kv.value);
   if (!stored) return false;
   const term = Math.max(Number(header?.raftTerm), stored.term ?? 0);
   const record = { ...stored, term, ...(members && { members }) };
@@ -172,17 +189,17 @@ export async function noteMembers(cluster: Etcd, space: Keyspace, id: string): P
   const { kvs, header } = await readRecord(cluster, space, "record the members of etcd");
   const [kv] = kvs;
   return (
-    kv !== undefined && storeRecordIn(kv)?.id === id && noteProgress(cluster, space, kv, header, members)
+    kv !== undefined &&
+    storeRecordOf(kv.value)?.id === id &&
+    noteProgress(cluster, space, kv, header, members)
   );
 }
 
-/** Returns undefined when the record is damaged. */
-export function storeRecordIn({ value }: KeyValue): StoreRecord | undefined {
-  try {
-    return decodeStoreRecord(value, "");
-  } catch {
-    return undefined;
-  }
+function unwritten(action: string): FabricError {
+  return new FabricError(
+    "STORE_UNAVAILABLE",
+    `${action}: the identity record could not be written; try again`,
+  );
 }
 
 function idAfter(
@@ -198,10 +215,10 @@ function newRecord(
   cluster: Etcd,
   header: ResponseHeader | undefined,
   members: readonly string[] | undefined,
-  move: string | undefined,
+  { move, level }: Pick<StoreRecord, "move" | "level"> = {},
 ): StoreRecord {
   const term = Number(header?.raftTerm);
-  return { id, history: cluster.clusterId, term, ...(members && { members }), ...(move && { move }) };
+  return { id, history: cluster.clusterId, term, level, ...(members && { members }), ...(move && { move }) };
 }
 
 /** `move` is the move that the caller has seen completed, if any. */

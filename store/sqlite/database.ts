@@ -13,11 +13,12 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
+import { assertKnownFormat, formatAt, levelIn, levelKey } from "../level.ts";
 import { compact, createItems } from "./layout.ts";
-import { applicationId } from "./move-marker.ts";
+import { applicationId, markerSchema } from "./move-marker.ts";
 import type { Changes, DiskOptions, Durability, ItemRow, LeaseRow, Opened } from "./protocol.ts";
 
-/** Schema 2 is taken by move-marker.ts. */
+/** The `user_version` of a file without a level. 2 is taken by move-marker.ts. */
 const schemaVersion = 1;
 
 export class Database {
@@ -116,10 +117,14 @@ export class Database {
   commit(changes: Changes): void {
     this.#db.exec("BEGIN IMMEDIATE");
     try {
-      for (const key of changes.deletes) this.#delete.run(key);
+      for (const key of changes.deletes) {
+        this.#delete.run(key);
+        if (key === levelKey) this.#setFormat(undefined);
+      }
       for (const row of changes.puts) {
         const { key, value, createRevision, modRevision, version, lease } = row;
         this.#put.run(key, value.length === 0 ? 1 : 0, value, createRevision, modRevision, version, lease);
+        if (key === levelKey) this.#setFormat(value);
       }
       for (const { id, ttlMs } of changes.leasesGranted) this.#grant.run(id, ttlMs);
       for (const id of changes.leasesEnded) this.#end.run(id);
@@ -130,6 +135,10 @@ export class Database {
       // (sqlite.org/lang_transaction.html).
       if (this.#db.isTransaction) this.#db.exec("ROLLBACK");
     }
+  }
+
+  #setFormat(level: Uint8Array | undefined): void {
+    this.#db.exec(`PRAGMA user_version = ${formatAt(levelIn(level), schemaVersion)}`);
   }
 
   /** Moves all changes from the log into the file. */
@@ -172,13 +181,8 @@ function assertOurs(db: DatabaseSync, path: string): boolean {
   if (application !== applicationId) {
     throw corrupt(path, "the SQLite file belongs to another program", "choose another path");
   }
-  if (version > schemaVersion) {
-    throw new FabricError(
-      "STORE_SCHEMA_NEWER",
-      `open store ${path}: its schema ${version} is newer than the supported schema ${schemaVersion}`,
-      { fix: "install a newer release", details: { path, version, known: schemaVersion } },
-    );
-  }
+  if (version === markerSchema) throw corrupt(path, "it marks a move to etcd, and is damaged", restoreAdvice);
+  assertKnownFormat(path, version);
   return false;
 }
 
@@ -223,10 +227,7 @@ function pragma(db: DatabaseSync, name: string): unknown {
   return row && Object.values(row)[0];
 }
 
-/**
- * Creates the schema, inside a transaction. A newer version may only add a step here and raise the version number; older
- * versions refuse the file.
- */
+/** Creates the schema, inside a transaction. */
 function createSchema(db: DatabaseSync, id: string): void {
   db.exec(`
     CREATE TABLE store (id TEXT NOT NULL, revision INTEGER NOT NULL) STRICT;

@@ -1,6 +1,6 @@
 /**
- * The file that takes the place of an embedded store after its move to etcd. It is a small SQLite file with schema 2, which
- * earlier releases refuse as newer: they can neither serve outdated data nor found an empty fabric at that path.
+ * The file that takes the place of an embedded store after its move to etcd. It is a small SQLite file with schema 2, so
+ * that no process serves outdated data or founds an empty fabric at that path.
  *
  * Always holds: the file of a real store is never opened here. Closing it would release this process's locks on it
  * (fcntl(2)), so the size alone tells the two apart.
@@ -11,7 +11,7 @@ import type { EngineAccess } from "../engine-access.ts";
 
 /** "HDDL": distinguishes a store from other SQLite files, also for the program `file`. */
 export const applicationId = 0x4844444c;
-const markerSchema = 2;
+export const markerSchema = 2;
 /** A store has at least four pages of 4 KiB. */
 const storeBytesMin = 16_384;
 

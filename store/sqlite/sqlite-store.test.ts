@@ -131,11 +131,11 @@ describe("the file", () => {
   test("is refused when a newer version wrote it", async () => {
     await (await open()).close();
     const newer = new DatabaseSync(path);
-    newer.exec("PRAGMA user_version = 2");
+    newer.exec("PRAGMA user_version = 12");
     newer.close();
     await expect(open()).rejects.toMatchObject({
       code: "STORE_SCHEMA_NEWER",
-      details: { version: 2, known: 1 },
+      details: { version: 12, known: 11 },
     });
   });
 

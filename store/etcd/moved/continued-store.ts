@@ -102,6 +102,10 @@ export class ContinuedStore implements Store {
     return this.#etcd.members(timeoutMs);
   }
 
+  seal(level: number): Promise<void> {
+    return this.#etcd.seal(level);
+  }
+
   close(): Promise<void> {
     return this.#etcd.close();
   }

@@ -13,6 +13,7 @@ import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { emptyState, type StoreState } from "../../core/state.ts";
+import { levelIn, levelKey } from "../../level.ts";
 import type { Lease, Store, StoreItem } from "../../store.ts";
 import { calls } from "../calls.ts";
 import type { Cluster } from "../cluster.ts";
@@ -74,7 +75,8 @@ export class EtcdCopy {
    */
   async begin(id: string, state: StoreState): Promise<void> {
     await this.#cluster.connected();
-    this.#claimedAt = await claimForMove(this.#cluster, this.#connection.space, id, this.move);
+    const origin = { move: this.move, level: levelIn(state.items.get(levelKey)?.value) };
+    this.#claimedAt = await claimForMove(this.#cluster, this.#connection.space, id, origin);
     this.#items = state.items.prefix("").filter(({ lease }) => lease === undefined);
     await this.#create(this.#items);
   }

@@ -1,21 +1,14 @@
 /** The server's checks of releases: refuses what some node or server cannot do, and reports those that fall behind. */
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import { tenantOfNetwork } from "../../base/tenancy/index.ts";
-import { parseJson, shellWord } from "../../base/text/index.ts";
+import { parseJson } from "../../base/text/index.ts";
 import { type BgpPeer, bgpLimits, bgpPeersPrefix } from "../../bgp/index.ts";
 import {
   assertOffered,
-  capabilities,
-  describeShortfall,
   ephemeralTokensPrefix,
   type FabricUse,
   type Federation,
-  findShortfalls,
   membersOf,
-  offers,
-  type PoolService,
 } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import { policyOf } from "../../policy/index.ts";
@@ -57,66 +50,6 @@ export function rowWaitMs(registry: Pick<RegistryReads, "contact">): number {
 /** @throws CONTROL_CAPABILITY_MISSING */
 export function assertFabricOffers(registry: RegistryReads, action: string, use: FabricUse): void {
   assertOffered(action, use, membersOf(registry.nodes(), registry.servers()));
-}
-
-/**
- * Gives a node no address in a network whose backend, isolation, routes or denied ranges it lacks, nor in a tenant's if it lacks tenants.
- * Such a node may join after the network was created. It would send the packets of an encrypted network in clear, let them
- * into a denied range, or mix the names of tenants.
- */
-export function guardedPools(
-  pools: PoolAuthority,
-  registry: RegistryReads,
-  routesOf: (network: string) => readonly string[] = () => [],
-): PoolService {
-  const assertCarries = async (name: string, network: string) => {
-    const node = registry.node(name);
-    const release = node?.fabric?.release;
-    if (!release || capabilities.every((capability) => offers(release, capability))) return;
-    const record = (await pools.networks()).find((each) => each.name === network);
-    const use = {
-      networks: record ? [{ backend: record.backend, policy: record.policy, deny: record.deny ?? [] }] : [],
-      hasTenants: !!tenantOfNetwork(record),
-      routes: routesOf(network),
-    };
-    const [shortfall] = findShortfalls(use, membersOf([node]));
-    if (!shortfall) return;
-    // An earlier agent reports any other code as a lost connection.
-    throw new FabricError(
-      "IPAM_REQUEST_INVALID",
-      `claim addresses of network "${network}": ${describeShortfall(shortfall)}; upgrade its agent`,
-    );
-  };
-  /** The node of a tenant gets addresses only in that tenant's networks. */
-  const assertOwns = async (name: string, tenant: string | undefined, network: string) => {
-    if (tenant === undefined) return;
-    if (tenantOfNetwork((await pools.networks()).find((each) => each.name === network)) === tenant) return;
-    throw new FabricError(
-      "IPAM_REQUEST_INVALID",
-      `claim addresses of network "${network}": node ${name} belongs to tenant ${tenant}, and the network does not`,
-      { fix: `use a network that \`heddle tenant show ${shellWord(tenant)}\` lists, or another node` },
-    );
-  };
-  return {
-    async claimBlock(node, epoch, request, tenant) {
-      await assertOwns(node, tenant, request.network);
-      await assertCarries(node, request.network);
-      return pools.claimBlock(node, epoch, request);
-    },
-    async claimStatic(node, epoch, request, tenant) {
-      await assertOwns(node, tenant, request.network);
-      await assertCarries(node, request.network);
-      return pools.claimStatic(node, epoch, request);
-    },
-    joinNode: pools.joinNode.bind(pools),
-    unconfirmed: pools.unconfirmed.bind(pools),
-    renewNode: pools.renewNode.bind(pools),
-    confirmNodeLease: pools.confirmNodeLease.bind(pools),
-    releaseBlock: pools.releaseBlock.bind(pools),
-    releaseStatic: pools.releaseStatic.bind(pools),
-    relinquish: pools.relinquish.bind(pools),
-    restate: pools.restate.bind(pools),
-  };
 }
 
 /** Empty while the store does not respond, which the row `store` reports. */

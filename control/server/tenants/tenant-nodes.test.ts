@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
 import { systemClock as clock } from "../../../base/clock/index.ts";
 import { tenantLabel, tenantsPrefix } from "../../../base/tenancy/index.ts";
-import { guardedPools } from "../../../daemon/server/releases.ts";
+import { guardedPools } from "../../../daemon/server/tenant-pools.ts";
 import { containerNameKind as kind, peerGroupService } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { check, service, TestFabric } from "../../../test/control/fabric.ts";
@@ -32,7 +32,7 @@ async function open() {
     await pools.createNetwork({ name, labels, pools: [{ cidr: parseCidr(`10.${at + 1}.0.0/16`) }] });
   }
   const trust = new CertificateIssuer({ store, clock });
-  const server = await fabric.server({ trust, pools: guardedPools(pools, (await fabric.server()).registry) });
+  const server = await fabric.server({ trust, pools: guardedPools(pools) });
   const servers = [server.address];
   async function node(name: string, tenant?: string, options: Partial<ControlClientOptions> = {}) {
     const { text: token } = await trust.createToken(tenant ? { tenant } : {});

@@ -20,12 +20,12 @@ import { removeLeavingNode } from "../addresses/node-departure.ts";
 import { logControl } from "../control-log.ts";
 import { ForeignNodes } from "../foreign-nodes.ts";
 import { watchRecovery } from "../recovery.ts";
-import { guardedPools } from "../releases.ts";
 import { routesToOthers } from "../reports/server-directory.ts";
 import { addressPart } from "../server-address.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { ShutOutNodes } from "../shut-out-nodes.ts";
+import { guardedPools } from "../tenant-pools.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
@@ -90,11 +90,7 @@ export const controlPart = serverPart({
       limits: options.limits?.controlServer ?? {},
       registry,
       writer,
-      pools: foreign.watching(
-        guardedPools(plan.pools, registry, (network) =>
-          parts.hooks.flatMap((hooks) => hooks.routedRanges?.(network) ?? []),
-        ),
-      ),
+      pools: foreign.watching(guardedPools(plan.pools)),
       leave: (node, epoch) =>
         removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch),
       store,

@@ -22,7 +22,6 @@ export {
 export { assertNoDuplicate, BgpPeerStore } from "./peer-store.ts";
 export { type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
-export { blocksRollback } from "./release-change.ts";
 export { birdProtocol, servedMetric } from "./route-marks.ts";
 export { familyProblem, sessionProblem } from "./session-faults.ts";
 export { type BgpSession, bgpPort, carries } from "./sessions.ts";

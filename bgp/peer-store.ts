@@ -14,21 +14,15 @@ import {
 
 const attemptsMax = 3;
 
-interface PeerFabric {
-  /** Returns the name of a node that is given by its id or in another case. */
-  readonly nodeName: (nameOrId: string) => string;
-  /** @throws CONTROL_CAPABILITY_MISSING if the release of a node or server lacks a setting of the peer */
-  assertOffered(action: string, peer: BgpPeerChange): void;
-}
-
 export class BgpPeerStore {
   readonly #store: Store;
   /** One at a time, so that each is checked against the previous one. */
   readonly #writes = new KeyedQueue();
-  readonly #fabric: PeerFabric;
+  readonly #nodeName: (nameOrId: string) => string;
 
-  constructor(store: Store, fabric: PeerFabric = { nodeName: (name) => name, assertOffered() {} }) {
-    this.#fabric = fabric;
+  /** `nodeName` returns the name of a node that is given by its id or in another case. */
+  constructor(store: Store, nodeName = (nameOrId: string) => nameOrId) {
+    this.#nodeName = nodeName;
     this.#store = store;
   }
 
@@ -39,7 +33,6 @@ export class BgpPeerStore {
 
   /** @throws BGP_PEER_INVALID, BGP_PEER_EXISTS, BGP_LIMIT */
   async add(spec: BgpPeerSpec): Promise<BgpPeer> {
-    this.#fabric.assertOffered(`add BGP peer "${spec.name}"`, spec);
     return this.#write(spec.name, (current, others) => {
       const peer = this.#define(spec);
       assertNoDuplicate(peer, others);
@@ -54,7 +47,6 @@ export class BgpPeerStore {
 
   /** Changes a peer with one write, so no node is ever without it. @throws BGP_PEER_NOT_FOUND, BGP_PEER_INVALID, BGP_PEER_EXISTS */
   async update(name: string, change: BgpPeerChange): Promise<BgpPeer> {
-    this.#fabric.assertOffered(`update BGP peer "${name}"`, change);
     return this.#write(name, (current, others) => {
       if (!current) throw notFound("update", name);
       const { password, ...rest } = { ...current, ...change };
@@ -69,7 +61,6 @@ export class BgpPeerStore {
    * a node may have two peers at one address; `peeringsOf` gives it one session. @throws BGP_PEER_INVALID, BGP_LIMIT
    */
   async put(spec: BgpPeerSpec): Promise<BgpPeer> {
-    this.#fabric.assertOffered(`declare BGP peer "${spec.name}"`, spec);
     return this.#write(spec.name, () => this.#define(spec));
   }
 
@@ -84,7 +75,7 @@ export class BgpPeerStore {
   }
 
   #define(spec: BgpPeerSpec): BgpPeer {
-    return defineBgpPeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#fabric.nodeName) }) });
+    return defineBgpPeer({ ...spec, ...(spec.nodes && { nodes: spec.nodes.map(this.#nodeName) }) });
   }
 
   /** Calls `decide` again if another server has written the peer meanwhile. */

@@ -20,7 +20,6 @@ import { deleteLearned, learnedRoutes } from "./learned-routes.ts";
 import { bgpLimits } from "./limits.ts";
 import { nextHopOverrides, withOverrides } from "./next-hops.ts";
 import type { Peering } from "./peering.ts";
-import { blocksUpgrade } from "./release-change.ts";
 import { changesRestartTime, keepSessionIds } from "./reload.ts";
 import { rejectServed } from "./route-marks.ts";
 import { type BgpSession, readSessions, sessionsWithoutPort, withBfd } from "./sessions.ts";
@@ -192,7 +191,7 @@ export class BgpSpeaker {
     }
     const recovers = this.#bird.wasStarted;
     if (text !== previous) await this.#bird.replaceConfiguration(text);
-    if (blocksUpgrade(previous) || changesRestartTime(previous, text)) {
+    if (changesRestartTime(previous, text)) {
       this.#control = undefined;
       running?.close();
       await this.#bird.kill();

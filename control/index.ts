@@ -33,36 +33,7 @@ export {
   inParts,
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
-export {
-  type Capability,
-  capabilities,
-  capabilitiesInUse,
-  type FabricUse,
-  featureOf,
-} from "./release/capabilities.ts";
-export {
-  offers,
-  releaseOfNode,
-  releaseOfServer,
-  unknownVersion,
-} from "./release/peer-release.ts";
-export { withheldBy } from "./release/retention.ts";
-export {
-  assertOffered,
-  describeShortfall,
-  findShortfalls,
-  type Member,
-  membersOf,
-} from "./release/shortfalls.ts";
-export {
-  keysUnknownTo,
-  type NewerFeature,
-  type RollbackTarget,
-  releaseLacks,
-  type UndoneCapability,
-  undoSteps,
-  waysBack,
-} from "./release/ways-back.ts";
+export { previousCapabilities } from "./release/previous-release.ts";
 export type { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {

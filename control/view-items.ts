@@ -60,8 +60,8 @@ export interface GroupProgressItem {
   /** Their agents run, or have stopped a moment ago. */
   readonly awaited: readonly string[];
   readonly stopped: readonly string[];
-  /** Their release registers members, but does not report when it has finished. */
-  readonly earlier: readonly string[];
+  /** Release 0.10.0 reads it. */
+  readonly earlier: readonly [];
 }
 
 /** The key of an instance has a slash. */

@@ -12,9 +12,8 @@ export {
   poolWarnings,
 } from "../host/index.ts";
 export type { NodePath } from "./agent/dataplane/node-paths.ts";
-export { forgetForwardingMark, journalPath } from "./agent/node/agent-journal.ts";
+export { journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
-export { assertMayRollBack, remainsFor, rollbackWarnings } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { crashNotes, endedProcesses } from "./process/faults/crash-problems.ts";
 export { removeCrashRecords } from "./process/faults/crash-record.ts";

@@ -1,5 +1,5 @@
 /**
- * The processes with all their features: start, purge and rollback. Commands load this file, so it exports no part; the
+ * The processes with all their features: start and purge. Commands load this file, so it exports no part; the
  * lists of parts are loaded on demand.
  */
 
@@ -20,7 +20,6 @@ export type { Confirmed, PeerChange } from "./peers/server/directory.ts";
 export type { ShownPeer } from "./peers/shown-peer.ts";
 export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
 export { planPurge, purge } from "./purge.ts";
-export { rollBack } from "./rollback.ts";
 export type { ShownRoute } from "./routes/server/shown-route.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";

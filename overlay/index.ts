@@ -129,7 +129,6 @@ export {
 export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
-export { rollBackKernel } from "./reconcile/rollback.ts";
 export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export { servicesTableName } from "./service-addresses/script.ts";

@@ -91,7 +91,7 @@ export interface TrustBackend {
   removeToken(id: string): Promise<void>;
   revokeNode(node: string): Promise<void>;
   relays(): Promise<Relays>;
-  /** Undefined allows every node. @throws CONTROL_CAPABILITY_MISSING, CONTROL_INVALID_NODE */
+  /** Undefined allows every node. @throws CONTROL_INVALID_NODE */
   allowRelays(nodes: readonly string[] | undefined): Promise<Relays>;
   /** Returns everything that turns another store into the same fabric, including its secrets. */
   backup(): Promise<{ readonly revision: number; readonly records: Iterable<SnapshotRecord> }>;

@@ -1,7 +1,7 @@
 /**
- * `heddle down [--purge | --rollback RELEASE] [--dry-run]`: stops the processes of this run directory. Containers stay
+ * `heddle down [--purge ] [--dry-run]`: stops the processes of this run directory. Containers stay
  * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
- * of addresses, `--rollback` only the part that an earlier release does not know. The store (keys, catalog, address
+ * of addresses. The store (keys, catalog, address
  * plan) belongs to the fabric and is never removed. This server's copy of a replicated one goes only after the server has
  * left, or with `--delete-etcd-data`.
  *
@@ -12,7 +12,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import type { RollbackTarget } from "../../control/index.ts";
 import {
   isSuspended,
   loadMemberPurge,
@@ -21,19 +20,17 @@ import {
   removeCrashRecords,
   runningProcesses,
 } from "../../daemon/index.ts";
-import { isRedirected, loadConsulHost, planPurge, purge, rollBack } from "../../features/index.ts";
+import { isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
-import { checkRollback } from "../rollback-checks.ts";
 import { packagedRunDir, startingUnits, stopUnit, unitOf } from "../service-manager.ts";
 import { undoEngineDns } from "./docker.ts";
 
 interface DownFlags extends ProcessFlags {
   readonly config?: string;
   readonly purge?: boolean;
-  readonly rollback?: RollbackTarget;
   readonly keepEtcdData?: boolean;
   readonly deleteEtcdData?: boolean;
   readonly force?: boolean;
@@ -46,15 +43,14 @@ const pollMs = 20;
 export async function down(flags: DownFlags): Promise<void> {
   if (flags.deleteEtcdData && !flags.purge)
     throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
-  if ((flags.purge || flags.rollback) && !flags.dryRun)
+  if (flags.purge && !flags.dryRun)
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
-  if (isRedirected(flags.dataDir) && (flags.rollback || (flags.purge && !flags.force)))
-    (await loadConsulHost()).assertMayEndRedirect(flags.dataDir, flags.rollback !== undefined);
+  if (isRedirected(flags.dataDir) && flags.purge && !flags.force)
+    (await loadConsulHost()).assertMayEndRedirect(flags.dataDir);
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);
   const running = runningProcesses(flags.runDir);
-  if (flags.rollback) await checkRollback(flags, flags.rollback, running);
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
     ...(flags.runDir === packagedRunDir ? startingUnits() : []),
@@ -75,7 +71,6 @@ export async function down(flags: DownFlags): Promise<void> {
   const data = flags.keepEtcdData ? "keep" : flags.deleteEtcdData ? "delete" : undefined;
   if (member)
     done.push(...(await member.purgeMember(flags.dataDir, { data, isDryRun: flags.dryRun ?? false })));
-  if (flags.rollback) done.push(...(await rollBack(flags, flags.rollback, flags.dryRun ?? false)));
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),
   );

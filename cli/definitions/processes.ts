@@ -209,7 +209,6 @@ export function defineProcesses(program: Command): void {
         "stop Heddle on this host; containers stay connected, unless you add --purge",
         "heddle down",
         "heddle down --purge --dry-run",
-        "heddle down --rollback 0.2.0",
       ),
     ),
     "only its run-dir and data-dir are used",
@@ -225,17 +224,9 @@ export function defineProcesses(program: Command): void {
         "with --purge: delete this server's copy of the store, unless no other server votes in etcd",
       ).conflicts("keepEtcdData"),
     )
-    .addOption(
-      new Option(
-        "--rollback <release>",
-        "prepare a downgrade to this release: also remove the kernel configuration that it does not know",
-      )
-        .choices(["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"])
-        .conflicts("purge"),
-    )
     .option(
       "--force",
-      "with --rollback: continue even if that release lacks a feature that is in use; with --delete-etcd-data: even if this server still votes; with --purge: even between the switch from Consul and its finish",
+      "with --delete-etcd-data: continue even if this server still votes; with --purge: even between the switch from Consul and its finish",
     )
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));

@@ -3,7 +3,6 @@ import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import type { Concession, EmptyBlocksRequest, HeldClaim } from "../../ipam/index.ts";
-import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { AgentTrust } from "../trust/agent-trust.ts";
@@ -21,8 +20,9 @@ export interface JoinedNodeLease {
   readonly sentAtMs: number;
 }
 
-export interface ServerWelcome extends JoinedNodeLease, Release {
+export interface ServerWelcome extends JoinedNodeLease {
   readonly server: string;
+  readonly version: string;
   readonly datacenter: string;
   readonly storeId: string;
   readonly revision: number;

@@ -3,8 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { protocolVersion } from "../control-service.ts";
 import { type AgentMessage, type Hello, HelloSchema, type Welcome } from "../proto/gen/fabric_pb.ts";
-import { capabilities } from "../release/capabilities.ts";
-import { releaseOfServer } from "../release/peer-release.ts";
+import { previousCapabilities } from "../release/previous-release.ts";
 import type { ControlClientOptions, KnownNodeLease, ServerWelcome } from "./client-contract.ts";
 import type { ViewRequest } from "./view-table.ts";
 
@@ -20,7 +19,7 @@ export function helloOf(
     protocol: protocolVersion,
     node: name,
     answers: onQuestion !== undefined,
-    capabilities: [...capabilities],
+    capabilities: [...previousCapabilities],
     underlay: [...underlay],
     meta: { ...meta },
     taggedAddresses: { ...taggedAddresses },
@@ -33,10 +32,10 @@ export function helloOf(
 }
 
 export function readWelcome(welcome: Welcome, sentAtMs: number): ServerWelcome {
-  const { server, datacenter, storeId } = welcome;
+  const { server, version, datacenter, storeId } = welcome;
   return {
     server,
-    ...releaseOfServer(welcome),
+    version,
     datacenter,
     storeId,
     revision: Number(welcome.revision),

@@ -7,7 +7,6 @@ import {
   type StreamedRequest,
   type StreamedResponse,
 } from "../http-exchange.ts";
-import { offers } from "../release/peer-release.ts";
 import type { ServerWelcome } from "./client-contract.ts";
 import type { Connection } from "./connection.ts";
 import { forwardHttp, type HttpCaller } from "./forward-http.ts";
@@ -35,8 +34,7 @@ export class HttpCalls {
   /** The cheapest way by far. Returns undefined if the request needs a call of its own. @throws CONTROL_TIMEOUT */
   inBatch(request: BatchedRequest): Promise<ForwardedResponse | StreamedResponse> | undefined {
     const { client, calls, welcome, connectionFor } = this.#options;
-    const server = welcome();
-    if (!server || !offers(server, "http-batches")) return undefined;
+    if (!welcome()) return undefined;
     const batches = connectionFor(actionOf(request)).batches(client.node.name);
     return batches?.hasRoomFor(request) ? calls.during(request, () => batches.send(request)) : undefined;
   }

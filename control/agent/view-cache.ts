@@ -5,12 +5,10 @@
  *
  * The meta key is written last. A crash in between leaves content whose digest does not match: the view still answers,
  * and the first connected server repairs it.
- *
- * An agent of an earlier release reads the same cache after a downgrade, so the networks of tenants are stored as suspended.
  */
 import { type Operation, putRecord, type Store } from "../../store/index.ts";
-import { resumeNetworks, suspendNetworks } from "../release/suspended-networks.ts";
 import { fabricView } from "../view-items.ts";
+import { deletesWithClosingPolicies, resumeNetworks } from "./suspended-networks.ts";
 import type { ViewDelta } from "./view-mirror.ts";
 
 export interface CachedView {
@@ -57,7 +55,7 @@ export function storeViewCache(store: Store): ViewCache {
       return { ...meta, savedWallMs: Math.max(meta.savedWallMs, contactWallMs), items };
     },
     async save(view, delta, stamp) {
-      const { puts, deletes } = view === fabricView ? suspendNetworks(delta, "cache") : delta;
+      const deletes = view === fabricView ? deletesWithClosingPolicies(delta) : delta.deletes;
       const base = baseOf(view);
       let batch: Operation[] = [];
       let bytes = 0;
@@ -72,7 +70,7 @@ export function storeViewCache(store: Store): ViewCache {
         bytes += size;
       };
       for (const key of deletes) await add({ op: "delete", key: `${base}items/${key}` }, key.length);
-      for (const [key, json] of puts) {
+      for (const [key, json] of delta.puts) {
         const value = encoder.encode(json);
         await add({ op: "put", key: `${base}items/${key}`, value }, key.length + value.length);
       }

@@ -9,7 +9,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ViewUpdate } from "../proto/gen/fabric_pb.ts";
 import type { ViewCache } from "./view-cache.ts";
-import { type Retention, ViewMirror } from "./view-mirror.ts";
+import { ViewMirror } from "./view-mirror.ts";
 import { ViewSaver } from "./view-saver.ts";
 
 export interface ViewChange {
@@ -155,8 +155,8 @@ export class MirroredView {
     this.#storeId = storeId;
   }
 
-  receive(update: ViewUpdate, retention?: Retention): "ok" | "diverged" {
-    const step = this.#mirror.receive(update, retention);
+  receive(update: ViewUpdate): "ok" | "diverged" {
+    const step = this.#mirror.receive(update);
     if (step.kind === "staged") return "ok";
     if (step.kind === "diverged") {
       this.lost();

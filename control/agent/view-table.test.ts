@@ -17,7 +17,7 @@ test.each([
   views.open("fabric");
   await clock.advance(0);
   const requests: string[] = [];
-  views.connected({ storeId: "store", capabilities: [] }, (request) => requests.push(request.case));
+  views.connected({ storeId: "store" }, (request) => requests.push(request.case));
   const value = encodeError(new FabricError(code, "subscribe to view: no"));
   views.receive(create(ViewUpdateSchema, { view: "fabric", last: true, body: { case: "refused", value } }));
   await clock.advance(limits.viewRetryMs);

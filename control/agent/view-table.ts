@@ -7,13 +7,11 @@ import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
-import { fabricRetention } from "../release/retention.ts";
-import { fabricView, isSavedAtOnce } from "../view-items.ts";
+import { isSavedAtOnce } from "../view-items.ts";
 import { decodeError } from "../wire-error.ts";
 import type { ServerWelcome } from "./client-contract.ts";
 import type { ViewCache } from "./view-cache.ts";
 import { MirroredView, type ViewHandle } from "./view-handle.ts";
-import type { Retention } from "./view-mirror.ts";
 
 type Message<T> = Omit<T, "$typeName" | "$unknown">;
 
@@ -36,7 +34,6 @@ export class ViewTable {
   readonly #caching = new Map<string, Promise<void>>();
   #send: ((request: ViewRequest) => void) | undefined;
   #storeId: string | undefined;
-  #fabricRetention: Retention | undefined;
   #contactAtMs = 0;
   #stampedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -75,12 +72,7 @@ export class ViewTable {
     return view.handle();
   }
 
-  connected(
-    server: Pick<ServerWelcome, "storeId" | "capabilities">,
-    send: (request: ViewRequest) => void,
-  ): void {
-    const { storeId } = server;
-    this.#fabricRetention = fabricRetention(server);
+  connected({ storeId }: Pick<ServerWelcome, "storeId">, send: (request: ViewRequest) => void): void {
     this.#send = send;
     this.#storeId = storeId;
     for (const view of this.#views.values()) {
@@ -125,8 +117,7 @@ export class ViewTable {
       if (isTemporary) this.#subscribeLater(view);
       return;
     }
-    const retention = view.name === fabricView ? this.#fabricRetention : undefined;
-    if (view.receive(update, retention) === "diverged") this.#subscribe(view);
+    if (view.receive(update) === "diverged") this.#subscribe(view);
   }
 
   async close(): Promise<void> {

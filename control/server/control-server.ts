@@ -309,7 +309,7 @@ export class ControlServer {
       random,
       log,
       hub: this.#hub,
-      confinementOf: async (agent) => (await this.#openTenantNodes()).confinementOf(agent),
+      confinementOf: async (agent, tenant) => (await this.#openTenantNodes()).confinementOf(agent, tenant),
       table: this.#table,
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),

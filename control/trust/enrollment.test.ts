@@ -6,14 +6,10 @@ import { systemClock } from "../../base/clock/index.ts";
 import { EphemeralReturn } from "../../daemon/agent/connection/ephemeral-return.ts";
 import { TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
-import { helloOf } from "../agent/greeting.ts";
-import { readHello } from "../server/session/read-hello.ts";
 import { AgentTrust } from "./agent-trust.ts";
 import { createAuthority } from "./authority.ts";
-import { askForAuthorities } from "./certificate-calls.ts";
 import { CertificateIssuer } from "./certificate-issuer.ts";
-import { authorityIn, authorityOfToken } from "./enrollment.ts";
-import { newEphemeralGeneration } from "./ephemeral-nodes.ts";
+import { authorityOfToken } from "./enrollment.ts";
 import { fingerprintOf, parseServerToken, parseToken } from "./join-token.ts";
 import { askToAdmitServer } from "./server-admission.ts";
 import { signSuccession, withSuccessors } from "./succession.ts";
@@ -137,17 +133,10 @@ test("withSuccessors() follows only the signatures of the authority before", asy
   expect(withSuccessors(from, [signSuccession(other, second.certificate)])).toEqual([from]);
 });
 
-test("neither a server nor an agent of an earlier release takes an ephemeral token for an ordinary one", async () => {
+test("an ephemeral token does not pass for an ordinary one", async () => {
   expect(template).not.toMatch(/^heddle1\./);
   expect((await fabric.store.range("trust/tokens/")).items).toEqual([]);
   await (await boot(testDirectory(), template.replace("-ephemeral", ""))).refused("the token is unknown");
-
-  const hello = { ...helloOf({ node: fabric.identity("spot") }, undefined), capabilities: [] };
-  const identity = { kind: "node", fabric: "f", name: "spot", generation: newEphemeralGeneration() } as const;
-  expect(() => readHello(hello, { identity, fingerprint: () => "" })).toThrow("upgrade its agent");
-
-  const reply = { ...(await askForAuthorities(server.address)), admitsEphemeral: false };
-  expect(() => authorityIn(reply, server.address, parseToken(template))).toThrow("upgrade all servers");
 });
 
 test("an ephemeral token does not get the name of a server", async () => {

@@ -7,7 +7,6 @@
  * - `serve`: the kernel has the desired state, so containers may be attached.
  */
 import type { ApiHandler, LocalBackend } from "../../api/index.ts";
-import type { FabricUse } from "../../control/index.ts";
 import type { ContainerExec } from "../../health/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { KernelFailure } from "../../overlay/index.ts";
@@ -40,8 +39,6 @@ export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, H
   readonly localApi?: Partial<LocalBackend>;
   /** Runs the command of a check in a container. At most one part has this hook, and it precedes the part `registrations`. */
   readonly execInContainer?: ContainerExec;
-  /** Returns what the fabric uses of this part, for the row `releases`. Parts with this hook precede the part of that name. */
-  featuresInUse?(): FabricUse;
   /**
    * Tells `heddle wait` what the part still waits for before the node has the changes that the part knows. The text
    * completes "waits for …" and names no service. Undefined means done, and anything else is asked again. A part that is

@@ -43,7 +43,7 @@ export type { OwnRecords } from "./own-records/own-records.ts";
 export { ownRecordsPart } from "./own-records/part.ts";
 export { registrationsPart } from "./registrations/part.ts";
 export type { Registrations } from "./registrations/registrations.ts";
-export { releasesPart, reportedServers } from "./releases/part.ts";
+export { releasesPart } from "./releases/part.ts";
 export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";
 export type { ShownSession } from "./status/node-status.ts";

@@ -14,7 +14,6 @@ import {
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
 import type { PoolSources } from "./addresses/free-pools.ts";
 import { countPool } from "./addresses/pool-counts.ts";
-import { assertFabricOffers } from "./releases.ts";
 import type { NodeReports } from "./reports/node-reports.ts";
 import { assertNoServiceRange } from "./service-ranges.ts";
 
@@ -55,7 +54,6 @@ export function fabricBackend(
       registry.publicAddresses.ranges,
       routed(),
     );
-    assertFabricOffers(registry, action, { networks: [spec] });
     const tenant = tenantOfNetwork(spec);
     if (tenant !== undefined) knownTenant(action, tenant, registry.acl.tenants);
     const byName = tenantOfNetworkName(spec.name, registry.tenancy.tenants);
@@ -86,24 +84,6 @@ export function fabricBackend(
       }
     },
     async updateNetwork(name, changes) {
-      const labels = Object.fromEntries(
-        Object.entries(changes.labels ?? {}).flatMap(([key, value]) =>
-          value === null ? [] : [[key, value]],
-        ),
-      );
-      assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
-      if (changes.separate)
-        assertFabricOffers(registry, `separate network "${name}"`, { networks: [{ separate: true }] });
-      if (changes.docker)
-        assertFabricOffers(registry, `keep network "${name}" in Docker`, { networks: [{ docker: true }] });
-      if (changes.swarm)
-        assertFabricOffers(registry, `keep network "${name}" in Swarm`, { networks: [{ swarm: true }] });
-      if (changes.routedClients === "closed")
-        assertFabricOffers(registry, `close network "${name}"`, { networks: [{ routedClients: "closed" }] });
-      if (changes.deny)
-        assertFabricOffers(registry, `deny ranges in network "${name}"`, {
-          networks: [{ deny: changes.deny }],
-        });
       const isForDocker = changes.docker || changes.swarm !== undefined;
       const network =
         (changes.pools || isForDocker) && (await pools.networks()).find((each) => each.name === name);

@@ -20,7 +20,7 @@ export { settingsPart } from "./parts/settings.ts";
 export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./parts/state.ts";
 export { templateProblems, type templatesOf, tokenProblems, tokensPart } from "./parts/tokens.ts";
 export { serverWatchPart } from "./parts/watch.ts";
-export { assertFabricOffers, rowWaitMs, serverReleaseComponents } from "./releases.ts";
+export { serverReleaseComponents } from "./releases.ts";
 export { replicationPart } from "./replication/part.ts";
 export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";

@@ -15,12 +15,10 @@ import { FabricError } from "../../base/errors/index.ts";
 import { knownTenant } from "../../base/tenancy/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import {
-  assertOffered,
   type CertificateIssuer,
   fingerprintOf,
   linkOfHolder,
   linkTokenSpec,
-  membersOf,
   stepOf,
   type TokenRecord,
   trustedAuthorities,
@@ -64,13 +62,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     backup,
     async createToken({ datacenter, ...spec }) {
       if (spec.tenant !== undefined) await assertForTenant(registry, spec.tenant, spec.role ?? datacenter);
-      if (spec.ephemeral)
-        assertOffered(
-          "create an ephemeral token",
-          { hasEphemeralTokens: true },
-          membersOf([], registry.servers()),
-        );
-      else if (spec.role === "server") {
+      if (spec.role === "server" && !spec.ephemeral) {
         if (datacenter !== undefined || spec.node !== undefined || spec.readmits)
           throw new FabricError(
             "CONTROL_TOKEN_INVALID",
@@ -112,8 +104,6 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     relays: () => relaysOf(options),
     async allowRelays(nodes) {
       const names = nodes?.map((node) => relayName(registry, node));
-      const servers = membersOf([], registry.servers());
-      assertOffered("restrict relays", { hasRelayList: names !== undefined }, servers);
       await writer.setRelayList(names);
       return relaysOf(options);
     },
@@ -136,7 +126,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   };
 }
 
-/** @throws CONTROL_TOKEN_INVALID, TENANT_NOT_FOUND, CONTROL_CAPABILITY_MISSING */
+/** @throws CONTROL_TOKEN_INVALID, TENANT_NOT_FOUND */
 async function assertForTenant(
   registry: TrustBackendOptions["registry"],
   tenant: string,
@@ -149,7 +139,6 @@ async function assertForTenant(
     });
   await registry.barrier();
   knownTenant(action, tenant, registry.acl.tenants);
-  assertOffered(action, { hasTenants: true }, membersOf([], registry.servers()));
 }
 
 function isServer(name: string, isOnly: boolean): FabricError {

@@ -17,7 +17,6 @@ export type Encryption = z.infer<typeof encryption>;
 
 export interface EncryptionBackend {
   read(): Promise<Encryption>;
-  /** @throws CONTROL_CAPABILITY_MISSING while a server runs an earlier release */
   write(setting: "on" | "off"): Promise<Encryption>;
 }
 

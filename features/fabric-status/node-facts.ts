@@ -1,5 +1,3 @@
-/** Reads what a server knows of each node of the fabric, for the status of the fabric and for that of a tenant. */
-import { offers, releaseOfNode } from "../../control/index.ts";
 import { nodeStatusShape, statusShare } from "../../daemon/process/index.ts";
 import type { NodeReports, ServerWatch } from "../../daemon/server/index.ts";
 import { nodeMaintenanceCheck, type RegistryReads, underlayOf } from "../../registry/index.ts";
@@ -19,20 +17,19 @@ export function readNodeFacts(
   const overdue = watch.overdueNodes();
   return registry.nodes().flatMap(({ name, address, fabric }) => {
     if (!fabric) return [];
-    const release = releaseOfNode(fabric);
     const share = reports.share(name, statusShare, nodeStatusShape);
     return {
       name,
       address,
       underlay: underlayOf({ fabric }),
-      version: release.version,
+      version: fabric.release?.version ?? "",
       tenant: fabric.tenant,
       isLive: registry.isLive(name),
       isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
       isOverdue: overdue.has(name),
       isRevoked: fabric.isRevoked === true,
       isEphemeral: fabric.isEphemeral === true,
-      canReport: offers(release, "reports"),
+      canReport: true,
       status: hasReports && share?.isCurrent ? share.value : undefined,
     };
   });

@@ -6,7 +6,6 @@ import {
   backupsPart,
   federationPart,
   nodeReportsPart,
-  poolsPart,
   serverPart,
   serverReleaseComponents,
   serverWatchPart,
@@ -21,15 +20,14 @@ export const fabricStatusPart = serverPart({
   name: "fabric status",
   needs: {
     storage: storePart,
-    plan: poolsPart,
     federation: federationPart,
     reports: nodeReportsPart,
     watch: serverWatchPart,
     api: backendsPart,
     backups: backupsPart,
   },
-  open({ clock }, { storage, plan: { pools }, federation, reports, watch, api, backups }) {
-    const { registry, writer, fabric, authorities } = api;
+  open({ clock }, { storage, federation, reports, watch, api, backups }) {
+    const { registry, fabric, authorities } = api;
     const { read, invalidate } = lazyObserver({
       registry,
       watch,
@@ -38,8 +36,7 @@ export const fabricStatusPart = serverPart({
       authorities,
       federation,
       backups,
-      releases: () =>
-        serverReleaseComponents({ registry, writer, pools, federation, store: storage.store, clock }),
+      releases: async () => serverReleaseComponents(registry),
       recovery: () => runningRecovery(storage.store),
       clock,
     });

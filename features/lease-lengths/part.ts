@@ -1,13 +1,11 @@
-/** The server's part behind `heddle lease`. The address plan applies the lengths when a node joins or renews. */
-import { assertOffered, membersOf } from "../../control/index.ts";
-import { poolsPart, registryPart, serverPart } from "../../daemon/server/index.ts";
+import { poolsPart, serverPart } from "../../daemon/server/index.ts";
 import { lengthOf } from "../../ipam/index.ts";
 import type { LeaseLengthsBackend } from "./routes.ts";
 
 export const leaseLengthsPart = serverPart({
   name: "lease lengths",
-  needs: { plan: poolsPart, catalog: registryPart },
-  open(_, { plan: { pools }, catalog: { registry } }) {
+  needs: { plan: poolsPart },
+  open(_, { plan: { pools } }) {
     const backend: LeaseLengthsBackend = {
       async read() {
         const [times, leases] = await Promise.all([pools.reclaimTimes(), pools.currentNodeLeases()]);
@@ -20,8 +18,6 @@ export const leaseLengthsPart = serverPart({
         };
       },
       async write(changes) {
-        const use = { hasLeaseLengths: true };
-        assertOffered("set the length of node leases", use, membersOf([], registry.servers()));
         await pools.setLeaseLengths(changes);
         return backend.read();
       },

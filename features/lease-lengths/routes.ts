@@ -24,7 +24,7 @@ export type LeaseLengths = z.infer<typeof leaseLengths>;
 
 export interface LeaseLengthsBackend {
   read(): Promise<LeaseLengths>;
-  /** @throws IPAM_LEASE_LENGTH_INVALID; CONTROL_CAPABILITY_MISSING while a server runs an earlier release */
+  /** @throws IPAM_LEASE_LENGTH_INVALID */
   write(changes: Changes): Promise<LeaseLengths>;
 }
 

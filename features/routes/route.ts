@@ -5,7 +5,6 @@
  */
 import * as z from "zod";
 import { type Cidr, cidrFamily, parseCidr } from "../../base/addr/index.ts";
-import { offers, releaseOfNode } from "../../control/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { backendOf, hasSegment } from "../../overlay/index.ts";
 import type { NodeRecord } from "../../registry/index.ts";
@@ -85,8 +84,7 @@ export function hasTunnels(network: { readonly backend: string }): boolean {
 export function whyNoGateway(node: NodeRecord | undefined): string | undefined {
   const fabric = node?.fabric;
   if (!fabric || fabric.isRevoked) return "is not in the fabric";
-  if (fabric.tenant !== undefined) return "belongs to a tenant";
-  return offers(releaseOfNode(fabric), "routes") ? undefined : "runs a release without routes";
+  return fabric.tenant === undefined ? undefined : "belongs to a tenant";
 }
 
 /** The same for a node that a stored route names. */

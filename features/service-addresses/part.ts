@@ -63,7 +63,6 @@ export const serviceAddressesPart = agentPart({
     return {
       value: services,
       unreachable,
-      featuresInUse: () => ({ hasServiceAddresses: services.byName.size > 0 }),
       hostUses: () => (services.byName.size > 0 ? { serviceRanges: services.ranges } : {}),
       start: () => balancer.start(),
       desired: (state) => {

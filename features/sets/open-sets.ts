@@ -1,14 +1,14 @@
 /** Connects the planner, the lock and the restorer. Loaded with the first request, or when the store has a set. */
 
 import type { ServerAcl } from "../../api/index.ts";
-import { assertFabricOffers, assertNoServiceRange } from "../../daemon/server/index.ts";
+import { assertNoServiceRange } from "../../daemon/server/index.ts";
 import type { DeclarationHost } from "./declaration/kind.ts";
 import { Planner } from "./declaration/planner.ts";
 import { type LockOptions, SetLock } from "./lock.ts";
 import { Restorer } from "./restorer.ts";
 import { Sets } from "./sets.ts";
 
-export type SetBackends = Omit<DeclarationHost, "assertOffered" | "assertNoServiceRange"> & {
+export type SetBackends = Omit<DeclarationHost, "assertNoServiceRange"> & {
   readonly acl?: ServerAcl;
 };
 
@@ -16,7 +16,6 @@ export function openSets(backends: SetBackends, context: LockOptions) {
   const { registry, writer, policies, acl } = backends;
   const planner = new Planner({
     ...backends,
-    assertOffered: (action, use) => assertFabricOffers(registry, action, use),
     assertNoServiceRange: (network) =>
       assertNoServiceRange(network, registry.serviceRanges, "create", registry.publicAddresses.ranges),
   });

@@ -286,17 +286,6 @@ describe("apply()", () => {
     });
     expect((await fabric.store.range("sets/")).revision).toBe(revision);
   });
-
-  test("refuses what a node of an earlier release lacks", async () => {
-    const fabric = await declaredFabric();
-    const node = nodeRecord("n1");
-    const release = { version: "0.1.0", capabilities: [] };
-    await fabric.writer.upsertNode({ ...node, ...(node.fabric && { fabric: { ...node.fabric, release } }) });
-    const refused = (await fabric.plan(shop)).steps.filter(
-      (step) => step.refusal?.code === "CONTROL_CAPABILITY_MISSING",
-    );
-    expect(refused.map(({ kind }) => kind)).toEqual(["network", "policy", "BGP peer"]);
-  });
 });
 
 describe("secrets", () => {

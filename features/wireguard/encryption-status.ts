@@ -13,8 +13,6 @@ import type { Sites } from "./sites.ts";
 export interface EncryptionFacts extends Pick<NodeDesired, "remotes" | "networks"> {
   readonly sites: Sites;
   readonly paths: readonly MeshPath[];
-  /** A server runs a release that refuses a change of the setting. */
-  readonly hasEarlierServer: boolean;
   /** The reason why this node cannot use WireGuard. */
   readonly ownFault: Fault | undefined;
 }
@@ -35,8 +33,7 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
   if (!sites.areSeveral && plain.length === 0) return [];
   const setting = sites.view.encryption;
   const { link = [], ...exposed } = Object.groupBy(plain, ({ cause }) => cause);
-  const awaitsServers = setting === "unset" && facts.hasEarlierServer;
-  const isAccepted = setting === "off" || awaitsServers;
+  const isAccepted = setting === "off";
   const problems = isAccepted ? [] : Object.values(exposed).map((each) => problemOf(each, facts));
   const relayed = paths.flatMap(({ node, way }) => {
     const ports = way === "relay" && sites.others.get(node)?.ports;
@@ -45,7 +42,6 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
   const lead = [
     setting === "on" ? "on between public addresses" : setting,
     ...(isAccepted && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
-    ...(awaitsServers ? ["upgrade the servers before you turn it on"] : []),
     ...(link.length > 0 ? [`not encrypted on the common link with ${nodesOf(link)}`] : []),
     ...relayed.slice(0, 1),
   ].join("; ");
@@ -53,18 +49,8 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
     setting,
     plainCount: plain.length,
     plain: plain.slice(0, nodePathsMax),
-    ...rollbackDetails(facts, mesh),
   };
   return [statusRow("encryption", problems, { lead, details })];
-}
-
-/** Names the nodes whose paths would end with a release that runs WireGuard only where the operator has asked for it. */
-function rollbackDetails({ sites, remotes }: EncryptionFacts, mesh: ReadonlyMap<string, MeshPath>) {
-  if (sites.hasEdge || sites.hasEncryptedNetwork) return {};
-  const nodes = remotes.flatMap(({ name, tunnel, prefixes }) =>
-    prefixes.length > 0 && (tunnel?.avoidsVxlan || mesh.get(name)?.isAvoidedByPeer) ? name : [],
-  );
-  return { needsWireguard: nodes.slice(0, nodePathsMax), vxlanPort: sites.self.vxlanPort };
 }
 
 function plainPaths(

@@ -58,8 +58,6 @@ interface MeshEvents {
   readonly keyChange: Pick<KeyChange, "isDue" | "awaited" | "close">;
   /** Returns the address of the server, while one is connected. */
   server(): string | undefined;
-  /** Returns true while a server runs a release that refuses `heddle encryption`. */
-  hasEarlierServer(): boolean;
 }
 
 /** What the mesh carries besides the blocks. */
@@ -223,7 +221,6 @@ export class NodeWireguard {
           remotes: this.#remotes,
           networks: this.#networks,
           paths: this.paths,
-          hasEarlierServer: this.#events?.hasEarlierServer() ?? false,
           ownFault: engine === undefined ? fault : this.#firewall.verdict === "drops" ? filtered : undefined,
         })
       : [];

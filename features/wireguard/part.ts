@@ -1,6 +1,4 @@
-/** The part that runs the WireGuard mesh and adds its tunnels to the desired state. */
-import { offers } from "../../control/index.ts";
-import { agentPart, connectionPart, dataplanePart, reportedServers } from "../../daemon/agent/index.ts";
+import { agentPart, connectionPart, dataplanePart } from "../../daemon/agent/index.ts";
 import { KeyChange } from "./key-change.ts";
 import { wireguardKeyPart } from "./key-part.ts";
 import { wireguardFiles } from "./purge-wireguard.ts";
@@ -22,8 +20,6 @@ export const wireguardPart = agentPart({
           onNewKey: () => connection.client.rejoin(),
           keyChange,
           server: () => (connection.client.state.connected ? connection.client.state.address : undefined),
-          hasEarlierServer: () =>
-            reportedServers(connection.client.state).some((server) => !offers(server, "encryption")),
         }),
       applied: () => wireguard.applied(),
       desired: (state, { view, isMember }) => wireguard.extend(state, view, isMember),

@@ -5,7 +5,6 @@
  * Cost: a fabric without any public address computes only the senders, once per view.
  */
 import { type Cidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
-import { offers, releaseOfNode } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import {
   backendOf,
@@ -142,7 +141,7 @@ export class Sites {
     const reach = reachOf(self, node, surroundings);
     const address = tunnelAddress(self, node);
     const own = tunnelAddress(self, self);
-    const isEarlier = !offers(releaseOfNode(node), "encryption");
+    const isEarlier = false;
     const rule = vxlanRule({
       reach,
       isEarlier,

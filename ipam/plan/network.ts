@@ -72,7 +72,7 @@ export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly deleting?: true;
 }
 
-/** A tenant's network as an agent without tenants has it (control/release/suspended-networks.ts). */
+/** A tenant's network as earlier releases cached it (control/agent/suspended-networks.ts). */
 export interface SuspendedNetwork extends NetworkRecord {
   readonly suspendedBy: "server" | "cache";
   /** The JSON of the real record. */

@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
-import { takeWayBack, turnOnNextFeatures } from "../lab/feature-switches.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
@@ -168,7 +167,6 @@ async function upgradeAndRollBack(
   release: EarlierRelease,
   order: string,
   checks: readonly ((step: string) => Promise<void>)[] = [],
-  wayBack = takeWayBack,
 ) {
   const step = async (name: HostName, to: Release, ...options: readonly string[]) => {
     await fabric.install(name, to, ...options);
@@ -179,9 +177,6 @@ async function upgradeAndRollBack(
   await expect.poll(versions).toEqual({ h1: current.version, h2: current.version });
   await reports("h1", "ok", current.version);
   await expectNewContainersTalk("auto");
-  const features = await turnOnNextFeatures(fabric, release);
-  await expectUndisturbed("the new features");
-  if (features.size > 0) await wayBack(fabric, release, features);
   for (const name of [...fabric.agents, ...fabric.servers])
     await step(name, release, "--rollback", release.version);
   await expectNewContainersTalk("auto");
@@ -258,23 +253,6 @@ describe("an upgrade and its rollback lose no packet", () => {
     const earlier = earlierRelease("0.6.0");
     await start(earlier, ["auto"]);
     await upgradeAndRollBack(earlier, "s1 h1 h2");
-  });
-
-  test("from 0.7.0 between public addresses, once VXLAN passes again", async () => {
-    const earlier = earlierRelease("0.7.0");
-    await start(earlier, ["auto"], { isPublic: true });
-    await upgradeAndRollBack(earlier, "s1 h1 h2", [], async (...args) => {
-      const { router } = fabric.lab;
-      router.run([
-        "nft",
-        "table ip closed { chain c { type filter hook forward priority 0; udp dport 4789 drop; }; }",
-      ]);
-      await takeWayBack(...args);
-      await expect(fabric.down("h2", "--rollback", earlier.version)).rejects.toThrow(
-        "only WireGuard connects this node with h1; open UDP port 4789",
-      );
-      router.run(["nft", "delete table ip closed"]);
-    });
   });
 
   // Only the changes from and to 0.2.0 restart BIRD.

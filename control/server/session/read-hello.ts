@@ -12,17 +12,15 @@ import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";
 import type { Certified } from "../../grpc/caller.ts";
 import type { Hello } from "../../proto/gen/fabric_pb.ts";
-import { releaseOfHello } from "../../release/peer-release.ts";
+import { previousCapabilities } from "../../release/previous-release.ts";
 import { isEphemeralIdentity, tenantOfIdentity } from "../../trust/peer-identity.ts";
 import { readWireguard } from "./read-wireguard.ts";
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const textMax = 512;
 const metaEntriesMax = 64;
-const capabilitiesMax = 128;
 /** Far more blocks and static addresses than one machine has containers. */
 const claimsMax = 20_000;
-const capabilityName = /^[a-z0-9-]{1,32}$/;
 
 /** A node as its hello describes it. */
 export interface HelloNode extends AgentIdentity {
@@ -47,18 +45,11 @@ export function readHello(hello: Hello, certified?: Certified): HelloNode {
   if (!uuid.test(hello.id)) refuse(name, "its id is not a UUID");
   if ([hello.version, hello.zone, hello.kernel].some((text) => text.length > textMax))
     refuse(name, "its version, zone or kernel is too long");
-  if (
-    hello.capabilities.length > capabilitiesMax ||
-    !hello.capabilities.every((each) => capabilityName.test(each))
-  )
-    refuse(name, `its capabilities are not at most ${capabilitiesMax} short names`);
   if (hello.vxlanPort < 1 || hello.vxlanPort > 65_535) refuse(name, "its VXLAN port is outside of 1-65535");
   if (hello.underlay.length < 1 || hello.underlay.length > 2)
     refuse(name, "it must have one or two underlay addresses");
   const isEphemeral = isEphemeralIdentity(certified?.identity);
-  if (isEphemeral && !hello.capabilities.includes("ephemeral-nodes")) throw tooOld(name, "ephemeral nodes");
   const tenant = tenantOfIdentity(certified?.identity);
-  if (tenant && !hello.capabilities.includes("tenants")) throw tooOld(name, "tenants");
   try {
     return {
       ...(isEphemeral && { isEphemeral }),
@@ -66,7 +57,7 @@ export function readHello(hello: Hello, certified?: Certified): HelloNode {
       name,
       id: hello.id.toLowerCase(),
       version: hello.version,
-      release: interned(releaseOfHello(hello)),
+      release: interned({ version: hello.version, capabilities: previousCapabilities }),
       address: parseIp(hello.address),
       zone: hello.zone,
       underlay: hello.underlay.map((text) => parseIp(text)),
@@ -139,12 +130,6 @@ function readTexts(node: string, texts: Record<string, string>): Record<string, 
       refuse(node, `meta "${key.slice(0, 60)}" is too long`);
   }
   return Object.fromEntries(entries);
-}
-
-function tooOld(name: string, feature: string): FabricError {
-  return new FabricError("CONTROL_PROTOCOL", `join node "${name}": its release does not know ${feature}`, {
-    fix: "upgrade its agent",
-  });
 }
 
 function refuse(name: string, reason: string): never {

@@ -14,7 +14,7 @@ import {
   type Due,
   type Timer,
 } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { NodeSync, RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -32,7 +32,6 @@ import {
   type ServerMessage,
   StoreLostSchema,
 } from "../../proto/gen/fabric_pb.ts";
-import { offers } from "../../release/peer-release.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
@@ -47,7 +46,7 @@ import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
 import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
-import { promisedTo, welcomeOf } from "./welcome.ts";
+import { welcomeOf } from "./welcome.ts";
 
 /** The part of the stream that a session uses. */
 export type SessionStream = Pick<
@@ -55,7 +54,7 @@ export type SessionStream = Pick<
   "caller" | "read" | "writeFrame" | "end" | "fail"
 >;
 
-/** The limits of the session of a tenant's node, or of a node whose release lacks tenants. */
+/** The limits of the session of a tenant's node. */
 export interface Confinement {
   /** Has only the items that the tenant may see. */
   readonly hub: ViewHub;
@@ -72,7 +71,7 @@ export interface SessionContext {
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
-  readonly confinementOf: (agent: HelloNode) => Promise<Confinement>;
+  readonly confinementOf: (agent: HelloNode, tenant: string) => Promise<Confinement>;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -257,15 +256,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
     }
     switch (kind.case) {
       case "heartbeat":
-        if (!this.#admit && this.#needsConfinement(phase.agent)) {
-          this.end(
-            new FabricError(
-              "CONTROL_CLOSED",
-              "keep session: the fabric now has tenants; the agent connects again",
-            ),
-          );
-          return;
-        }
         this.#reportStoreLost(phase.live);
         this.#allowedMs = allowanceMs(kind.value.roundTripMs);
         this.#sendHeartbeat(kind.value.sequence, phase.live.allowsFor(kind.value.roundTripMs));
@@ -307,8 +297,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
     table.add(agent, this);
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
-    if (this.#needsConfinement(agent)) {
-      const { hub, admit } = await this.#context.confinementOf(agent);
+    if (agent.tenant !== undefined) {
+      const { hub, admit } = await this.#context.confinementOf(agent, agent.tenant);
       if (this.#isClosed()) return;
       this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
       this.#admit = admit;
@@ -363,7 +353,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       random,
       renewEveryMs: limits.renewEveryMs,
       onRenewed: (sequence, renewed) => {
-        const { epoch, reclaimAfterMs } = promisedTo(agent.release, renewed);
+        const { epoch, reclaimAfterMs } = renewed;
         const value = create(RenewedSchema, {
           sequence,
           epoch: BigInt(epoch),
@@ -379,7 +369,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     // The agent sends nothing while it waits for the welcome.
     this.#contactAtMs = clock.monotonicMs();
     this.due();
-    const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), {
+    const value = welcomeOf(this.#context, nodeLease, {
       takenOver: isTakenOver,
       // In a new epoch, the node claims everything again.
       unconfirmed:
@@ -391,12 +381,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
-  }
-
-  /** The first tenant can appear during the session of an earlier node, for example from a backup. */
-  #needsConfinement({ tenant, release }: HelloNode): boolean {
-    if (tenant !== undefined) return true;
-    return !offers(release, "tenants") && !this.#context.registry.tenancy.isEmpty;
   }
 
   /** Answers a heartbeat. Before the welcome, the number 0 tells the agent that its join goes on at a distant store. */

@@ -1,12 +1,11 @@
 /** Builds the message that ends a join, and tells the agent how often to send heartbeats. */
 import { create } from "@bufbuild/protobuf";
-import { type NodeLease, promisedToEarlierAgent } from "../../../ipam/index.ts";
-import type { RegistryReads, Release } from "../../../registry/index.ts";
+import type { NodeLease } from "../../../ipam/index.ts";
+import type { RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { type Welcome, WelcomeSchema } from "../../proto/gen/fabric_pb.ts";
-import { capabilities } from "../../release/capabilities.ts";
-import { offers } from "../../release/peer-release.ts";
+import { previousCapabilities } from "../../release/previous-release.ts";
 
 export interface WelcomingServer {
   readonly server: string;
@@ -35,14 +34,8 @@ export function welcomeOf(
     reclaimAfterMs: BigInt(reclaimAfterMs),
     renewal: BigInt(renewal),
     ...ofHello,
-    capabilities: [...capabilities],
+    capabilities: [...previousCapabilities],
   });
-}
-
-/** Returns the lease as it is told to an agent of this release. */
-export function promisedTo(agent: Release, nodeLease: NodeLease): NodeLease {
-  if (offers(agent, "lease-lengths")) return nodeLease;
-  return { ...nodeLease, reclaimAfterMs: promisedToEarlierAgent(nodeLease.reclaimAfterMs) };
 }
 
 /** Returns a longer heartbeat interval the more agents there are. */

@@ -15,7 +15,6 @@ import {
   askOtherNode,
   CertificateIssuer,
   type ControlClientOptions,
-  capabilities,
   controlBlockSource,
 } from "../../index.ts";
 
@@ -159,51 +158,4 @@ test("it cannot join with the VXLAN MAC address of another owner's node", async 
   await node("p1", "physics");
   const { client } = await node("g1", "genomics");
   expect(client.state.error?.message).toContain("another owner has its VXLAN MAC address");
-});
-
-/** The agents of this test send no capability `tenants` in their hellos. */
-function withoutTenants(): void {
-  const offered = capabilities as string[];
-  const at = offered.indexOf("tenants");
-  offered.splice(at, 1);
-  onTestFinished(() => void offered.splice(at, 0, "tenants"));
-}
-
-test("a node without tenants gets their networks as suspended, and exchanges no other entry of theirs", async () => {
-  const { node, writer, registry, put } = await open();
-  await writer.upsertNode(nodeRecord("n1"));
-  await writer.registerService(service("n1", "physics-db", { address: "10.1.0.2" }));
-  const kept = ["bgp/peers/tor", "network-policies/office/db", "network-policies/physics-old/db"];
-  for (const key of [...kept, "network-policies/physics/db"]) await put(key, {});
-  const services = [
-    service("old", "web", { address: "10.3.0.2" }),
-    service("old", "physics-web", { address: "10.1.0.3" }),
-    service("old", "web.physics.docker", { kind, address: "10.1.0.3" }),
-  ];
-  const registrations = { registrations: () => ({ services, checks: [] }), onChange: () => () => {} };
-  withoutTenants();
-  const old = await node("old", undefined, { registrations });
-  await old.client.flushRegistrations();
-  expect(services.filter(({ id }) => registry.serviceOfNode("old", id))).toEqual(services.slice(0, 1));
-  expect([await old.keys("service/physics-db"), await old.keys("service/web")]).toEqual([[], ["old/web"]]);
-  const { items } = await old.view("fabric");
-  expect(items.get("ipam/networks/physics")).toMatchObject({ policy: "internal", deleting: true });
-  expect(items.get("ipam/networks/office")).not.toHaveProperty("deleting");
-  expect([...items.keys()].filter((key) => /^(bgp|network-policies)\//.test(key)).toSorted()).toEqual(
-    [...kept, "network-policies/genomics/ suspended", "network-policies/physics/ suspended"].toSorted(),
-  );
-});
-
-test("the first tenant confines an earlier node that is connected already", async () => {
-  const fabric = new TestFabric();
-  onTestFinished(() => fabric.close());
-  const { address } = await fabric.server();
-  withoutTenants();
-  const view = fabric.agent([address]).client.subscribe("fabric");
-  await view.whenReady();
-  const labels = { [tenantLabel]: "physics" };
-  await fabric.pools.createNetwork({ name: "physics", labels, pools: [{ cidr: "10.1.0.0/16" }] });
-  await expect
-    .poll(() => view.items.get("ipam/networks/physics"), { timeout: 20_000 })
-    .toMatchObject({ deleting: true });
 });

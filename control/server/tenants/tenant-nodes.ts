@@ -1,6 +1,5 @@
 /**
- * Serves the sessions of tenants' nodes, and of nodes whose release lacks tenants. A server loads it when the first such node
- * joins. The second kind gets no entry of a tenant and registers none, and the tenants' networks are suspended for it.
+ * Serves the sessions of tenants' nodes. A server loads it when the first such node joins.
  *
  * Each tenant has a hub of its own, whose views are filtered copies of the server's. A change reaches the copy in the same
  * turn, so the copy has caught up whenever the original has.
@@ -15,9 +14,6 @@ import { ipamKeys, type NetworkRecord } from "../../../ipam/index.ts";
 import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
-import { offers } from "../../release/peer-release.ts";
-import { suspendNetworks } from "../../release/suspended-networks.ts";
-import { fabricView } from "../../view-items.ts";
 import type { HelloNode } from "../session/read-hello.ts";
 import type { Confinement } from "../session/session.ts";
 import { ViewHub } from "../views/view-hub.ts";
@@ -27,9 +23,6 @@ import { visibleItem } from "./visible-items.ts";
 
 /** The part of a server's open views that the nodes of one tenant may use. */
 const viewsShare = 0.25;
-
-/** A node gets what all of these tenants may see. Undefined stands for a release without tenants. */
-type Viewers = readonly (string | undefined)[];
 
 export interface TenantNodesOptions {
   readonly hub: ViewHub;
@@ -73,11 +66,11 @@ export class TenantNodes {
   }
 
   /** @throws CONTROL_INVALID_NODE if the node would get the VXLAN packets of another owner's node */
-  confinementOf({ name, vtepMac, tenant, release }: HelloNode): Confinement {
+  confinementOf({ name, vtepMac }: HelloNode, tenant: string): Confinement {
     const { hub, registry, clock, limits } = this.#options;
     const isRival = ({ name: other, fabric }: NodeRecord) =>
       other !== name && fabric?.vtepMac === vtepMac && fabric.tenant !== tenant;
-    if (tenant !== undefined && registry.nodes().some(isRival))
+    if (registry.nodes().some(isRival))
       throw new FabricError(
         "CONTROL_INVALID_NODE",
         `join node "${name}": a node of another owner has its VXLAN MAC address`,
@@ -85,25 +78,21 @@ export class TenantNodes {
           fix: "if this machine is a copy, empty its data directory and join with a new token",
         },
       );
-    const hasTenants = offers(release, "tenants");
-    // A tenant's machine without tenants has both limits.
-    const viewers = hasTenants || tenant === undefined ? [tenant] : [tenant, undefined];
-    const key = `${tenant ?? ""}/${hasTenants}`;
-    let own = this.#hubs.get(key);
+    let own = this.#hubs.get(tenant);
     if (!own) {
       const sources = hub.prefixes.map((prefix) => ({
         prefix,
-        open: (rest: string, sink: ViewSink) => this.#copy(viewers, [prefix, rest], sink),
+        open: (rest: string, sink: ViewSink) => this.#copy(tenant, [prefix, rest], sink),
       }));
       own = new ViewHub(sources, clock, {
         ...limits,
-        viewsOpenMax: Math.ceil(limits.viewsOpenMax * (tenant === undefined ? 1 : viewsShare)),
+        viewsOpenMax: Math.ceil(limits.viewsOpenMax * viewsShare),
       });
-      this.#hubs.set(key, own);
+      this.#hubs.set(tenant, own);
     }
     return {
       hub: own,
-      admit: (sync) => this.#scopes(viewers).reduce((left, scope) => ownRegistrations(scope, left), sync),
+      admit: (sync) => ownRegistrations(new MachineView(tenant, this.#tenancy), sync),
     };
   }
 
@@ -113,20 +102,15 @@ export class TenantNodes {
     for (const hub of this.#hubs.values()) hub.close();
   }
 
-  #scopes(viewers: Viewers): MachineView[] {
-    return viewers.map((tenant) => new MachineView(tenant, this.#tenancy));
-  }
-
-  async #copy(viewers: Viewers, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
+  async #copy(tenant: string, name: readonly [string, string], sink: ViewSink): Promise<ViewFeed> {
     const { hub } = this.#options;
     const { view, feed } = await hub.acquire(name.join(""));
     const visible = (items: ReadonlyMap<string, string>) => {
-      const scopes = this.#scopes(viewers);
+      const scope = new MachineView(tenant, this.#tenancy);
       const shown = new Map<string, string>();
       for (const [key, json] of items) {
         try {
-          let item: string | undefined = json;
-          for (const scope of scopes) item &&= visibleItem(scope, name, key, item);
+          const item = visibleItem(scope, name, key, json);
           if (item !== undefined) shown.set(key, item);
         } catch {
           // A damaged record has no known owner. It must not stop the original view.
@@ -134,11 +118,9 @@ export class TenantNodes {
       }
       return shown;
     };
-    const suspends = name[0] === fabricView && viewers.includes(undefined);
     const filtered = (puts: ReadonlyMap<string, string>, deletes: readonly string[]) => {
       const shown = visible(puts);
-      const delta = { puts: shown, deletes: [...deletes, ...puts.keys().filter((key) => !shown.has(key))] };
-      return suspends ? suspendNetworks(delta, "server") : delta;
+      return { puts: shown, deletes: [...deletes, ...puts.keys().filter((key) => !shown.has(key))] };
     };
     const copy: ViewSink = {
       load: (revision, items) => sink.load(revision, filtered(items, []).puts),

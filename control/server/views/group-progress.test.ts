@@ -6,7 +6,6 @@ import { evaluatedGroups, NetworkPolicyWriter, Registry, RegistryWriter } from "
 import { MemoryStore, putRecord } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
-import { capabilities } from "../../release/capabilities.ts";
 import { groupProgressKey } from "../../view-items.ts";
 import {
   GroupProgress,
@@ -43,7 +42,7 @@ async function open() {
     progress: () => JSON.parse(read().items.get(groupProgressKey) ?? "null"),
     addTenant: async (name: string) =>
       registry.applied((await store.txn({ success: [putRecord(tenantsPrefix + name, {})] })).revision),
-    async join(name: string, offered: readonly string[] = capabilities, tenant?: string) {
+    async join(name: string, tenant?: string) {
       const { fabric, ...node } = nodeRecord(name);
       await writer.upsertNode({
         ...node,
@@ -51,7 +50,6 @@ async function open() {
           fabric: {
             ...fabric,
             ...(tenant && { tenant }),
-            release: { version: "0.5.0", capabilities: offered },
           },
         }),
       });
@@ -82,7 +80,7 @@ test("a group awaits each node until it has reported a version of the policies t
   expect(progress()).toBeNull();
 });
 
-test("an agent that reads the progress as an instance, as earlier releases do, finds no address in it", async () => {
+test("a reader that takes the progress for an instance finds no address in it", async () => {
   const { policies, progress } = await open();
   await policies.put([admitting("web")]);
   const instance = instanceOf(progress());
@@ -90,15 +88,14 @@ test("an agent that reads the progress as an instance, as earlier releases do, f
   expect(instance.address).toBeUndefined();
 });
 
-test("neither a node that stopped long ago nor one of an earlier release is awaited", async () => {
+test("a node that stopped long ago is not awaited", async () => {
   const { clock, policies, progress, join, setLive } = await open();
   for (const name of ["live", "stopped"]) await join(name);
-  await join("old", ["policies"]);
   await setLive("live");
   await policies.put([admitting("web")]);
-  expect(progress()).toMatchObject({ awaited: ["live", "stopped"], stopped: [], earlier: ["old"] });
+  expect(progress()).toMatchObject({ awaited: ["live", "stopped"], stopped: [], earlier: [] });
   await clock.advance(stoppedNodeAwaitedMs);
-  expect(progress()).toMatchObject({ awaited: ["live"], stopped: ["stopped"], earlier: ["old"] });
+  expect(progress()).toMatchObject({ awaited: ["live"], stopped: ["stopped"], earlier: [] });
 });
 
 test("whenGroupsReported() waits for the running agents, for a limited time", async () => {
@@ -120,7 +117,7 @@ test("whenGroupsReported() waits for the running agents, for a limited time", as
 
 test("whenGroupsReported() for a tenant does not wait for the machine of another one", async () => {
   const { clock, policies, join, setLive, whenReported } = await open();
-  await join("p1", capabilities, "physics");
+  await join("p1", "physics");
   await setLive("p1");
   await policies.put([admitting("web")]);
   const resolved: string[] = [];
@@ -132,7 +129,7 @@ test("whenGroupsReported() for a tenant does not wait for the machine of another
 test("the node of a tenant is awaited only for the policies that it gets", async () => {
   const { policies, progress, join, report, addTenant } = await open();
   await addTenant("genomics");
-  await join("p1", capabilities, "physics");
+  await join("p1", "physics");
   const ofOthers = { ...admitting("db"), metadata: { name: "db", namespace: "genomics" } };
   await policies.put([admitting("web"), ofOthers]);
   expect(progress().awaited).toEqual(["p1"]);

@@ -18,7 +18,6 @@ import {
   topicKey,
   unknownAddress,
 } from "../../../registry/index.ts";
-import { offers, releaseOfNode } from "../../release/peer-release.ts";
 import { type GroupProgressItem, groupProgressKey } from "../../view-items.ts";
 import type { ViewReader } from "./query-view.ts";
 
@@ -107,7 +106,7 @@ export class GroupProgress {
 
   #itemOf(missing: readonly string[]): GroupProgressItem {
     const nodes = Map.groupBy(missing, (node) => this.#kindOf(node));
-    const named = (kind: "awaited" | "stopped" | "earlier") => nodes.get(kind)?.slice(0, namedNodesMax) ?? [];
+    const named = (kind: "awaited" | "stopped") => nodes.get(kind)?.slice(0, namedNodesMax) ?? [];
     if (nodes.has("awaited"))
       this.#recheck ??= this.#clock.setTimer(recheckMs, () => {
         this.#recheck = undefined;
@@ -117,13 +116,12 @@ export class GroupProgress {
       ...instanceWithoutAddress,
       awaited: named("awaited"),
       stopped: named("stopped"),
-      earlier: named("earlier"),
+      earlier: [],
     };
   }
 
-  #kindOf(node: string): "awaited" | "stopped" | "earlier" {
+  #kindOf(node: string): "awaited" | "stopped" {
     const registry = this.#registry;
-    if (!reportsGroups(registry, node)) return "earlier";
     if (registry.isLive(node)) return "awaited";
     const stoppedAtMs = registry.checkOfNode(node, livenessCheckId)?.changedAtMs ?? this.#startedAtMs;
     return this.#clock.wallMs() - stoppedAtMs < stoppedNodeAwaitedMs ? "awaited" : "stopped";
@@ -144,9 +142,9 @@ export async function whenGroupsReported(
   let missing = registry
     .nodes()
     // The policies of a tenant do not concern the machines of others.
-    .filter(({ fabric }) => tenant === undefined || (fabric?.tenant ?? tenant) === tenant)
+    .filter(({ fabric }) => fabric && (tenant === undefined || (fabric.tenant ?? tenant) === tenant))
     .map(({ name }) => name)
-    .filter((node) => reportsGroups(registry, node) && groupsOf(node).ids.size > 0);
+    .filter((node) => groupsOf(node).ids.size > 0);
   const first = new Map(missing.map((node) => [node, groupsOf(node).digest]));
   const reported = Promise.withResolvers<void>();
   const check = () => {
@@ -190,11 +188,6 @@ function storedGroups(registry: RegistryReads, tenant?: string): Groups {
   const groups = { index, tenants, ids, digest: groupsDigest(ids) };
   knownGroups.set(registry, byTenant.set(tenant, groups));
   return groups;
-}
-
-function reportsGroups(registry: RegistryReads, node: string): boolean {
-  const fabric = registry.node(node)?.fabric;
-  return fabric !== undefined && offers(releaseOfNode(fabric), "group-reports");
 }
 
 function reportOf(registry: RegistryReads, node: string): string {

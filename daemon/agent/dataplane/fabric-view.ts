@@ -13,7 +13,7 @@ import {
   tenantsPrefix,
 } from "../../../base/tenancy/index.ts";
 import { type BgpPeer, bgpPeersPrefix } from "../../../bgp/index.ts";
-import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
+import type { ViewHandle } from "../../../control/index.ts";
 import {
   type BlockClaim,
   deniedRanges,
@@ -192,11 +192,7 @@ export function desiredOf(
     const fabric = view.nodes.get(name)?.fabric;
     if (name === self.name || !fabric) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
-    const release = releaseOfNode(fabric);
-    const probes = {
-      ...(!offers(release, "path-probes") && { lacksProbes: true as const }),
-      ...(offers(release, "path-monitor") && { answersProbes: true as const }),
-    };
+    const probes = { answersProbes: true as const };
     const isShared = underlay.some((ip) => shared.has(ip) || self.underlay.includes(ip));
     const sharing = isShared && { sharesAddress: true as const };
     remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...probes, ...sharing });

@@ -87,8 +87,6 @@ export class Departure {
     if (advice) throw refused(`this process is also a server; ${advice}`);
     if (!connected || !welcome || storeSilentMs !== undefined)
       throw refused(`no server with a working store is connected; try again later, or ${instead}`);
-    if (!welcome.capabilities.includes("node-leave"))
-      throw refused(`server ${welcome.server} runs an earlier release; upgrade it, or ${instead}`);
     const attached = attachedContainers(names.leases()).map(
       ({ container, addresses }) => container?.name ?? addresses.join(),
     );

@@ -35,18 +35,6 @@ export function hostStateJournal(store: Store): HostStateJournal {
   };
 }
 
-/** A release before 0.8.0 removes the mark from forwarding, but would keep the record that it is there. */
-export async function forgetForwardingMark(dataDir: string, clock: Clock): Promise<void> {
-  const store = await openAgentJournal(dataDir, clock);
-  try {
-    const journal = hostStateJournal(store);
-    const { unmarked, ...earlier } = (await journal.load()) ?? { sysctls: [] };
-    if (unmarked) await journal.save(earlier);
-  } finally {
-    await store.close();
-  }
-}
-
 /** Returns the id of the store whose address plan the journal's leases belong to. */
 export function knownPlan(store: Store): Promise<string | undefined> {
   return readJson<string>(store, planKey);

@@ -87,7 +87,6 @@ async function welcome(storeId = "s1", ownEpoch = nodeLease.current?.epoch): Pro
     storeId,
     revision: 1,
     takenOver: false,
-    capabilities: [],
     epoch,
     reclaimAfterMs,
     sentAtMs,

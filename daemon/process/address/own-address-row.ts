@@ -1,4 +1,4 @@
-/** The row `own address` of `heddle status`. A rollback reads its details, because earlier releases use only the setting. */
+/** The row `own address` of `heddle status`.  */
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 

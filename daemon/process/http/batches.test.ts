@@ -115,10 +115,3 @@ test("an unexpected failure ends only its own request, and only the server learn
   expect(server.events).toContainEqual(expect.objectContaining({ error: new TypeError("secret") }));
   expect(defects).toHaveLength(1);
 });
-
-test("a server of an earlier release gets a call for each request", async () => {
-  const { client, ownCalls, echo } = await connected();
-  Object.assign(client.state.welcome ?? {}, { capabilities: [] });
-  expect(await echo("a")).toBe("a");
-  expect(ownCalls).toHaveBeenCalledOnce();
-});

@@ -143,7 +143,7 @@ export const directoryReportShape = z.object({ directory: directoryShape });
 /** The report of a server to its agents. */
 export const serverReportShape = z.object({
   /** The running servers. */
-  servers: z.array(z.object({ name: z.string(), version: z.string(), capabilities: z.array(z.string()) })),
+  servers: z.array(z.object({ name: z.string(), version: z.string() })),
   /** The row of that name; absent with an embedded store. */
   redundancy: rowShape.exactOptional(),
   /** The row `public addresses`; absent in a fabric without any. */

@@ -2,7 +2,7 @@
  * Records the outcome of complete backups, per server, in one key of the store. The command reports an outcome after it
  * has flushed and checked its file, because a server cannot know whether the data that it sent reached a disk.
  *
- * Earlier releases ignore the key. Backups leave it out, because earlier releases refuse a backup with an unknown record.
+ * Backups leave the key out, because release 0.10.0 refuses a backup with an unknown record.
  *
  * Always holds: a backup without an interval changes only the last good one, so it neither starts nor satisfies a schedule.
  */

@@ -12,7 +12,6 @@ import type { RestoreRequest, RestoreResult } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { PoolAuthority } from "../../../ipam/index.ts";
-import { policyOf } from "../../../policy/index.ts";
 import {
   assertKey,
   assertRoom,
@@ -35,7 +34,6 @@ import {
   userEntry,
 } from "../../../registry/index.ts";
 import { again, inParts, retry, type Store } from "../../../store/index.ts";
-import { assertFabricOffers } from "../releases.ts";
 import type { PolicyChange } from "../server-part.ts";
 import { backupLimits } from "./limits.ts";
 
@@ -91,8 +89,6 @@ function assertWritable(options: RestoreOptions, work: readonly RestoreStep[]): 
     registry,
     work.flatMap(({ action, entry }) => (entry.kind === "key" && action !== "delete" ? entry.data : [])),
   );
-  const policies = policiesOf(work, "create", "change").map(policyOf);
-  if (policies.length > 0) assertFabricOffers(registry, "restore policies", { policies });
 }
 
 /** Returns the steps as they were taken. */

@@ -1,5 +1,5 @@
 /** The parts that work for the group of servers: the tasks of one elected server, and the list of all servers. */
-import { capabilities } from "../../../control/index.ts";
+import { previousCapabilities } from "../../../control/index.ts";
 import { consulServerPort, ServerPresence } from "../../../registry/index.ts";
 import { version } from "../../process/version.ts";
 import { addressPart } from "../server-address.ts";
@@ -75,7 +75,7 @@ export const presencePart = serverPart({
         ...(address.others.length > 0 && { otherIps: address.others }),
         datacenter,
         version,
-        capabilities,
+        capabilities: previousCapabilities,
         startedAtMs: clock.wallMs(),
       };
       await presence.announce(self);

@@ -5,10 +5,10 @@ import { ago } from "../../../base/text/index.ts";
 import { serverReleaseComponents } from "../releases.ts";
 import { serverMetrics } from "../server-meter.ts";
 import { serverPart } from "../server-part.ts";
-import { backendsPart, federationPart } from "./backends.ts";
+import { backendsPart } from "./backends.ts";
 import { controlPart } from "./control.ts";
 import { singletonsPart } from "./duties.ts";
-import { poolsPart, storePart } from "./state.ts";
+import { storePart } from "./state.ts";
 
 export const overviewPart = serverPart({
   name: "overview",
@@ -41,12 +41,8 @@ export const overviewPart = serverPart({
 
 export const releasesPart = serverPart({
   name: "releases",
-  needs: { storage: storePart, plan: poolsPart, federation: federationPart, api: backendsPart },
-  open: ({ clock }, { storage: { store }, plan: { pools }, federation, api: { registry, writer } }) => ({
-    // It reads the store, so the status of the fabric asks for it only on demand.
-    status: (reason) =>
-      reason === "report"
-        ? []
-        : serverReleaseComponents({ registry, writer, pools, federation, store, clock }),
+  needs: { api: backendsPart },
+  open: (_context, { api: { registry } }) => ({
+    status: (reason) => (reason === "report" ? [] : serverReleaseComponents(registry)),
   }),
 });

@@ -8,7 +8,6 @@ import { isEphemeral } from "../../../control/index.ts";
 import { ipamKeys, PoolAuthority } from "../../../ipam/index.ts";
 import {
   liveKey,
-  type NodeRecord,
   networksPrefix,
   Registry,
   RegistryWriter,
@@ -21,7 +20,6 @@ import { datacenterFault } from "../../process/datacenter-name.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
 import { nodeContact } from "../node-contact.ts";
-import { assertFabricOffers } from "../releases.ts";
 import { replicationPart } from "../replication/part.ts";
 import { NodeReports } from "../reports/node-reports.ts";
 import { addressPart } from "../server-address.ts";
@@ -84,8 +82,6 @@ export const registryPart = serverPart({
     const checkLog = new CheckLog(log, clock);
     teardown.add("log of checks", () => checkLog.close());
     const onCheckWritten = checkLog.note.bind(checkLog);
-    const assertNodeOffered = (node: NodeRecord) =>
-      assertFabricOffers(registry, `register node "${node.name}"`, { nodes: [node] });
     return {
       value: {
         registry,
@@ -94,7 +90,6 @@ export const registryPart = serverPart({
           registry,
           clock,
           onCheckWritten,
-          assertNodeOffered,
           ...limits?.registry,
         }),
       },

@@ -35,9 +35,6 @@ export const enlistLimits = {
   retryMs: 500,
 } as const;
 
-const upgradeAdvice =
-  "; that server ignores --public-address, so for a join from another site, upgrade all servers first";
-
 /** The reply to a joining server. */
 export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
   /** The version of etcd that the program of the new server must fit. */
@@ -111,13 +108,7 @@ async function probeAs(
   const probe = () => ask(options, join, request, waitMs);
   let reply: Admission;
   try {
-    reply = await probe().catch((cause: unknown) => {
-      // Only a server that ignores the public address takes the private one for that of a member.
-      if (!publicAddress || publicAddress === address || !isFabricError(cause, "ETCD_CHANGE_REFUSED"))
-        throw cause;
-      if (!cause.message.includes(` at ${address} is a `)) throw cause;
-      throw new FabricError(cause.code, `${cause.message}${upgradeAdvice}`, { cause });
-    });
+    reply = await probe();
     // A server that has just joined answers once it has loaded the store.
     for (
       let asked = 1;
@@ -133,11 +124,8 @@ async function probeAs(
   // A member that is to be replaced may still have the ports.
   const isTested = greeter.isListening || !hasMember;
   if (!servers) {
-    // Servers of 0.6.0 do not call back.
     const unreached = isTested && greetings ? portsWithout(greeter.greeting, greetings) : [];
-    const behindNat = publicAddress
-      ? upgradeAdvice
-      : seenAs && `; for a server at another site, set --public-address ${seenAs}`;
+    const behindNat = seenAs && `; for a server at another site, set --public-address ${seenAs}`;
     if (unreached.length > 0)
       throw refused(
         `the admitting server cannot reach this one at ${address} on TCP port ${unreached.join(" or ")}; choose another address with --advertise, or open the firewall${behindNat ?? ""}`,

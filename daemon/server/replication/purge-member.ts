@@ -7,10 +7,8 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { copiedMachine, isCopied } from "../../process/machine.ts";
 import { joinRecordPath, memberDirectory, spareDirectory, writeJoinRecord } from "./join-record.ts";
 import { InspectedMember } from "./member/inspected-member.ts";
-import { MemberDirectory } from "./member/member-directory.ts";
 import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member/member-host.ts";
 import { removePortTable } from "./member/port-table.ts";
-import { isTranslated } from "./member/whereabouts.ts";
 
 export interface PurgeRequest {
   /** `keep` and `delete` are the operator's words. Without either, the data goes only if the cluster no longer needs it. */
@@ -77,25 +75,6 @@ export async function purgeMember(
 /** Returns undefined if the member's record cannot be read. */
 function inspect(dataDir: string): Promise<InspectedMember | undefined> {
   return InspectedMember.open(memberDirectory(dataDir), systemClock).catch(() => undefined);
-}
-
-/** @throws ETCD_CHANGE_REFUSED if a member has a public address, which that release would not know; ETCD_MEMBER_STATE */
-export function assertPrivateMember(dataDir: string, release: string): void {
-  const {
-    phase,
-    publicAddress,
-    members = [],
-    whereabouts,
-  } = new MemberDirectory(memberDirectory(dataDir)).read() ?? {};
-  if (
-    phase === "removed" ||
-    !(publicAddress || members.some(({ address }) => isTranslated(address, whereabouts)))
-  )
-    return;
-  throw new FabricError(
-    "ETCD_CHANGE_REFUSED",
-    `roll back to ${release}: etcd has public addresses, which that release cannot use; keep this release on the servers, or run \`heddle server leave\` first`,
-  );
 }
 
 /** True if the cluster has removed the member of this data directory. @throws ETCD_MEMBER_STATE */

@@ -1,7 +1,7 @@
 /**
  * The servers that the fabric expects. Each server of a shared store keeps a record in `reports/servers/<id>`, with its
  * rows that are not `ok`. The record has no lease: it stays until an operator forgets the server, because a server that
- * vanished with its record would hide the lost redundancy. Servers of earlier releases get theirs from the others.
+ * vanished with its record would hide the lost redundancy.
  *
  * The id covers host name, address and port, so servers with one host name stay apart.
  */
@@ -101,7 +101,7 @@ export class ServerRoster {
     this.#hasLeft = true;
   }
 
-  /** Stores this server's rows, and the servers without a record. Never rejects: the next call repeats a failed write. */
+  /** Stores this server's rows. Never rejects: the next call repeats a failed write. */
   async update(rows: FailingRow[]): Promise<void> {
     const { registry, clock } = this.#options;
     this.#rows = rows;
@@ -111,19 +111,14 @@ export class ServerRoster {
       missing.map(({ id }) => id),
       clock.wallMs(),
     );
-    const { records } = this.#stored;
-    const changes = new Map<string, string>();
     const running = this.#running();
     this.#isCrowded = running.length > 1 && this.#options.isCrowded?.(running.length) === true;
     const own = { rows, settings: this.#settings, ...(this.#isCrowded && { isCrowded: true }) };
-    for (const server of running) {
-      const isSelf = server.id === this.#self?.id;
-      const text = JSON.stringify({ ...recordOf(server), ...(isSelf && own) });
-      // A server of this release, which has the capability, writes its own.
-      const isOurs = isSelf || !server.capabilities?.includes("reports");
-      if (isOurs && text !== records.get(server.id)) changes.set(server.id, text);
-    }
-    if (changes.size > 0) await this.#stored.write(changes).catch(() => undefined);
+    const self = running.find(({ id }) => id === this.#self?.id);
+    if (!self) return;
+    const text = JSON.stringify({ ...recordOf(self), ...own });
+    if (text !== this.#stored.records.get(self.id))
+      await this.#stored.write(new Map([[self.id, text]])).catch(() => undefined);
   }
 
   /**

@@ -9,7 +9,7 @@ import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { offers, releaseOfNode, releaseOfServer } from "../../../control/index.ts";
+import { previousCapabilities } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
@@ -136,13 +136,11 @@ export class ServerWatch {
   #presences(): NodePresence[] {
     const { registry, reports } = this.#options;
     // Otherwise a node may have sent a report that this server cannot know.
-    const getsReports =
-      registry.contact().following &&
-      registry.servers().every((server) => offers(releaseOfServer(server), "reports"));
+    const getsReports = registry.contact().following;
     return registry.nodes().flatMap(({ name, fabric }) => {
       if (!fabric) return [];
       const hasReported = reports.share(name, statusShare, anyContent)?.isCurrent;
-      const owesReport = !hasReported && getsReports && offers(releaseOfNode(fabric), "reports");
+      const owesReport = !hasReported && getsReports;
       const hasLeft = hasReported === true && reports.share(name, endedShare, endedShape) !== undefined;
       return { name, liveSince: registry.liveness(name)?.revision, owesReport, hasLeft };
     });
@@ -150,7 +148,9 @@ export class ServerWatch {
 
   #reportToAgents(): void {
     const { registry, reportToAgents } = this.#options;
-    const servers = registry.servers().map((server) => ({ name: server.name, ...releaseOfServer(server) }));
+    const servers = registry
+      .servers()
+      .map(({ name, version }) => ({ name, version, capabilities: previousCapabilities }));
     reportToAgents(
       JSON.stringify({
         servers,

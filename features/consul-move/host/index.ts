@@ -6,11 +6,8 @@ export { type ExaminedConsul, examineConsul } from "./examine-consul.ts";
 export { followSettings, takenPorts } from "./follow-settings.ts";
 export { type FollowedSettings, MoveFiles } from "./move-files.ts";
 
-/**
- * Without its redirect, the clients of a switched host would reach the outdated Consul. An earlier release would leave the redirect
- * without a listener. @throws MOVE_REFUSED
- */
-export function assertMayEndRedirect(dataDir: string, isRollback: boolean): void {
+/** Without its redirect, the clients of a switched host would reach the outdated Consul. @throws MOVE_REFUSED */
+export function assertMayEndRedirect(dataDir: string): void {
   if (new MoveFiles(dataDir).progress().stage !== "beside")
     throw new FabricError(
       "MOVE_REFUSED",
@@ -19,8 +16,4 @@ export function assertMayEndRedirect(dataDir: string, isRollback: boolean): void
         fix: "first run `heddle consul switch --back`, or stop Consul and run `heddle consul finish`; on a host that has left the fabric, disable Consul and run `heddle down --purge --force`",
       },
     );
-  if (isRollback)
-    throw new FabricError("MOVE_REFUSED", "roll back: this host redirects Consul's ports", {
-      fix: "first run `heddle consul redirect --off` on a server",
-    });
 }

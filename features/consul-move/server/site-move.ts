@@ -2,7 +2,6 @@
 import { type ApiHandler, type ApiRequest, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { assertOffered, membersOf } from "../../../control/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import type { Registry } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -79,8 +78,6 @@ export class SiteMove {
 
   /** The command goes on if its client leaves. */
   run(work: (command: MoveCommand) => Promise<Outcome>, needsConsul = true): Promise<Outcome> {
-    const { registry } = this.#options;
-    assertOffered("move from Consul", { movesFromConsul: true }, membersOf([], registry.servers()));
     return this.#withConsul((consul) => this.#command(consul, 2 * commandLeaseMs, work), needsConsul);
   }
 

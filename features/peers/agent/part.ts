@@ -74,7 +74,6 @@ export const peersPart = agentPart({
         "peer-state": answer("state"),
       },
       hostUses: () => (peers?.isGateway() ? { peerPort: context.options.wireguard.peerPort } : {}),
-      featuresInUse: () => ({ hasPeers: peers !== undefined && isNamed(fabric.items.keys()) }),
       pending: async () => (await (await opening)?.pending())?.replace(/^/, "its peers: "),
       tenantProblems: (owners) => peers?.tenantProblems(owners) ?? [],
       status: () => peers?.status() ?? [],

@@ -46,8 +46,6 @@ export interface DirectoryOptions {
   ) => Promise<ReadonlyMap<string, { readonly json: string } | { readonly reason: string }>>;
   /** Returns the set that declares a peer. */
   readonly setOf: (name: string) => Promise<string | undefined>;
-  /** @throws CONTROL_CAPABILITY_MISSING */
-  readonly assertOffered: (action: string) => void;
 }
 
 /** Absent fields stay, and `null` removes one. */
@@ -115,7 +113,7 @@ export class PeerDirectory {
     return definePeerSpec({ ...spec, via: this.#options.registry.node(spec.via)?.name ?? spec.via });
   }
 
-  /** Checks what the fabric must have for a new peer. @throws PEER_INVALID, CONTROL_CAPABILITY_MISSING */
+  /** Checks what the fabric must have for a new peer. @throws PEER_INVALID */
   check<Network extends Pick<NetworkRecord, "name" | "pools" | "backend" | "deleting" | "labels">>(
     spec: PeerSpec,
     networks: readonly Network[],
@@ -144,7 +142,6 @@ export class PeerDirectory {
       throw fail(
         `node ${node.name} belongs to another owner than network ${network.name}; choose another --via`,
       );
-    this.#options.assertOffered(`add peer "${spec.name}"`);
     return { network, node };
   }
 

@@ -2,13 +2,7 @@
 import { problemRows } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { knownTenant, TenantView } from "../../../base/tenancy/index.ts";
-import {
-  assertFabricOffers,
-  backendsPart,
-  questionsPart,
-  serverPart,
-  storePart,
-} from "../../../daemon/server/index.ts";
+import { backendsPart, questionsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 import { type Rights, wireguardPeerKeys } from "../../../registry/index.ts";
 import { PrefixMirror } from "../../../store/index.ts";
 import type { PeerDirectory } from "./directory.ts";
@@ -41,7 +35,6 @@ export const peersPart = serverPart({
             networks: () => fabric.networks(),
             ask: (nodes, json) => questions.ask(nodes, json),
             setOf: async (name) => parts.hooks.find((hooks) => hooks.setOfPeer)?.setOfPeer?.(name),
-            assertOffered: (action) => assertFabricOffers(registry, action, { hasPeers: true }),
           }),
       ));
     const peersOf = async ({ tenant }: Rights) => {

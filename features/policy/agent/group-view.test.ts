@@ -1,18 +1,13 @@
 import { expect, test } from "vitest";
 import { Listeners } from "../../../base/listeners/index.ts";
-import {
-  type ControlState,
-  capabilities,
-  groupProgressKey,
-  type ViewHandle,
-} from "../../../control/index.ts";
+import { groupProgressKey, type ViewHandle } from "../../../control/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { GroupView } from "./group-view.ts";
 import { policyChangeLimits } from "./limits.ts";
 
-const { earlierReleaseWaitMs, formerSelectorMs } = policyChangeLimits;
+const { formerSelectorMs } = policyChangeLimits;
 
-function open(ofServer: readonly string[] = capabilities) {
+function open() {
   const clock = new ManualClock();
   const listeners = new Listeners();
   const confirmed = Promise.withResolvers<void>();
@@ -22,8 +17,7 @@ function open(ofServer: readonly string[] = capabilities) {
     onChange: (listener: () => void) => listeners.add(listener),
     whenConfirmed: () => confirmed.promise,
   };
-  const state = { welcome: { capabilities: ofServer } } as ControlState;
-  const client = { state, subscribe: () => handle as unknown as ViewHandle };
+  const client = { subscribe: () => handle as unknown as ViewHandle };
   const view = new GroupView("0123", { client, clock, onChange: () => undefined });
   const send = async (members: readonly string[], progress?: object) => {
     handle.items.clear();
@@ -40,23 +34,12 @@ function open(ofServer: readonly string[] = capabilities) {
 test("a group is complete when no node is awaited, and stays so", async () => {
   const { clock, view, send } = open();
   await send([]);
-  await clock.advance(earlierReleaseWaitMs);
+  await clock.advance(formerSelectorMs);
   expect(view.isComplete).toBe(false);
   await send([], { awaited: ["n2"] });
   expect(view.isComplete).toBe(false);
   await send(["a"], { stopped: ["n3"] });
   await send(["a"], { awaited: ["n3"] });
-  expect(view.isComplete).toBe(true);
-});
-
-test.each([
-  ["node", capabilities, { earlier: ["n2"] }],
-  ["server", ["policies"], undefined],
-])("beside a %s of an earlier release it is complete after a short wait", async (_, ofServer, progress) => {
-  const { clock, view, send } = open(ofServer);
-  await send(["a"], progress);
-  expect(view.isComplete).toBe(false);
-  await clock.advance(earlierReleaseWaitMs);
   expect(view.isComplete).toBe(true);
 });
 

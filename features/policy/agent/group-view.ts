@@ -11,7 +11,6 @@ import {
   type ControlClient,
   type GroupProgressItem,
   groupProgressKey,
-  offers,
   type ServiceViewItem,
   type ViewHandle,
 } from "../../../control/index.ts";
@@ -19,7 +18,7 @@ import { peerGroupService } from "../../../registry/index.ts";
 import { policyChangeLimits } from "./limits.ts";
 
 export interface GroupViewOptions {
-  readonly client: Pick<ControlClient, "subscribe" | "state">;
+  readonly client: Pick<ControlClient, "subscribe">;
   readonly clock: Clock;
   /** Called when the members or `isComplete` may have changed. */
   readonly onChange: () => void;
@@ -28,11 +27,10 @@ export interface GroupViewOptions {
 export class GroupView {
   readonly #options: GroupViewOptions;
   readonly #handle: ViewHandle;
-  readonly #timers: { earlier?: Timer; former?: Timer } = {};
+  readonly #timers: { former?: Timer } = {};
   /** The members at the last change at which a policy named the group. */
   #named: readonly ServiceViewItem[] | undefined;
   #isComplete = false;
-  #hasWaitedForEarlier = false;
   #isClosed = false;
   readonly #openedAtMs: number;
 
@@ -66,12 +64,10 @@ export class GroupView {
     return this.#handle.confirmed;
   }
 
-  /** No node is awaited that reports its members. Nodes and servers of earlier releases do not. */
+  /** No node is awaited that reports its members.  */
   get isReported(): boolean {
     if (this.#isComplete || !this.isConfirmed) return this.#isComplete;
-    if (this.progress) return this.progress.awaited.length === 0;
-    const { welcome } = this.#options.client.state;
-    return welcome !== undefined && !offers(welcome, "group-reports");
+    return this.progress?.awaited.length === 0;
   }
 
   /** Stays true, because nodes keep their members current from then on. */
@@ -94,11 +90,6 @@ export class GroupView {
 
   #confirmed(): void {
     if (this.#isClosed) return;
-    if (!this.isComplete)
-      this.#timers.earlier = this.#options.clock.setTimer(policyChangeLimits.earlierReleaseWaitMs, () => {
-        this.#hasWaitedForEarlier = true;
-        this.#options.onChange();
-      });
     this.#changed();
   }
 
@@ -119,7 +110,6 @@ export class GroupView {
   }
 
   #noteCompletion(): void {
-    this.#isComplete ||=
-      this.isReported && (this.progress?.earlier.length === 0 || this.#hasWaitedForEarlier);
+    this.#isComplete ||= this.isReported;
   }
 }

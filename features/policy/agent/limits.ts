@@ -2,8 +2,6 @@
 export const policyChangeLimits = {
   /** Time that changed policies or labels wait for the containers that their rules select on other nodes; the previous rules apply meanwhile. */
   policyChangeWaitMs: 15_000,
-  /** The same wait if a node or the server has a release that does not report when those containers are complete. */
-  earlierReleaseWaitMs: 2000,
   /** Time that a new container waits for a changed policy that selects it; afterwards it starts under the previous rules. */
   newContainerWaitMs: 4000,
   /** Time for which nodes keep the members of a selector after its last policy has gone. */

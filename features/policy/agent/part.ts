@@ -63,7 +63,6 @@ export const policyPart = agentPart({
         selected: async (json) =>
           (await import("./selected-containers.ts")).answerSelected(json, policies, names),
       },
-      featuresInUse: () => ({ policies: policies.all }),
       records: () => peers.records(),
       pending: () => policies.pending()?.replace(/^/, "its network policies: "),
       tenantProblems: ({ tenancy }) =>

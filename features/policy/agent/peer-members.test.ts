@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
-import type { ControlState, ViewHandle } from "../../../control/index.ts";
+import type { ViewHandle } from "../../../control/index.ts";
 import { emptyFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import { peerGroup } from "../../../policy/index.ts";
@@ -28,7 +28,6 @@ function openMembers(...registered: readonly string[]) {
     node: "n1",
     clock: new ManualClock(),
     client: {
-      state: {} as ControlState,
       subscribe: (view) =>
         ({
           items,

@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { type ControlClient, offers, releaseOfNode } from "../../../control/index.ts";
+import type { ControlClient } from "../../../control/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { GroupIndex, groupIdsOf, groupsDigest, type NetworkPolicy, type Pod } from "../../../policy/index.ts";
@@ -60,7 +60,6 @@ export class PeerRegistrations {
   #records: ReadonlyMap<string, ServiceRecord> = new Map();
   /** Former memberships of relabelled endpoints. */
   readonly #leaving = new Map<string, ServiceRecord>();
-  #ignoresNetworkLabels = false;
   #version = 0;
   #confirmedVersion = 0;
   #isConfirming = false;
@@ -93,10 +92,6 @@ export class PeerRegistrations {
   set(published: Published): void {
     const report = this.#report;
     const before = this.#published.policies;
-    if (published.view !== this.#published.view)
-      this.#ignoresNetworkLabels = published.view.nodes
-        .values()
-        .every(({ fabric }) => !fabric || offers(releaseOfNode(fabric), "network-labels"));
     this.#published = published;
     if (published.policies !== before) this.#policiesChanged(before);
     this.#evaluate(this.#report !== report);
@@ -194,7 +189,7 @@ export class PeerRegistrations {
   #recordsOf(endpoint: PolicyEndpoint): readonly ServiceRecord[] {
     const { pod, ips } = endpoint;
     const { node } = this.#options;
-    const groups = this.#index.groupsOf(endpoint, this.#ignoresNetworkLabels);
+    const groups = this.#index.groupsOf(endpoint, true);
     const known = typeof pod === "object" ? this.#ofPods.get(pod) : undefined;
     if (known?.groups === groups && known.ips.join() === ips.join()) return known.records;
     const memberships = [...groups.map((group) => ({ group, port: 0 })), ...this.#index.portsOf(endpoint)];

@@ -3,14 +3,9 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { knownTenant, TenantView } from "../../../base/tenancy/index.ts";
 import { whenGroupsReported } from "../../../control/index.ts";
-import { assertFabricOffers, type PolicyChange } from "../../../daemon/server/index.ts";
+import type { PolicyChange } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
-import {
-  assertNetworksExist,
-  assertNotOfCluster,
-  type KubernetesPolicy,
-  policyOf,
-} from "../../../policy/index.ts";
+import { assertNetworksExist, assertNotOfCluster, type KubernetesPolicy } from "../../../policy/index.ts";
 import {
   loadClusterPolicyWriter,
   NetworkPolicyWriter,
@@ -57,7 +52,6 @@ function allPolicies({ store, registry, pools, clock, clusters }: StoredPolicies
   /** @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
   const changePolicies = async ({ put, remove, labels }: PolicyChange) => {
     assertNetworksExist(put, await pools.networks(), registry.networkPolicies());
-    assertFabricOffers(registry, "apply policies", { policies: put.map(policyOf) });
     const byKey = [...labels].map(([network, own]) => [ipamKeys.network(network), own] as const);
     await writer.put(put, { remove, labels: Object.fromEntries(byKey) });
     const owners = new Set(

@@ -19,7 +19,6 @@ import {
 } from "../../../daemon/process/index.ts";
 import type { HostUses } from "../../../host/index.ts";
 import { removeFloatingAddresses } from "../../../overlay/index.ts";
-import { readPublicRecords } from "../../../registry/index.ts";
 import { bgpPart } from "../../bgp/agent/part.ts";
 import { type Offers, offersFile } from "./offers.ts";
 import type { PublicEntry } from "./plan.ts";
@@ -66,9 +65,6 @@ export const publicAddressesPart = agentPart({
       start: () => addresses.start(),
       desired: (state, node) => addresses.desired(state, node),
       hostUses: () => ({ publicTargets: publicTargets(addresses.entries.values(), dataplane.view) }),
-      featuresInUse: () => ({
-        hasPublicAddresses: readPublicRecords(connection.fabric.items).owners.size > 0,
-      }),
       report() {
         const share = addresses.report();
         return share ? { [announcedShare]: share } : {};

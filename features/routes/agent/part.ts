@@ -52,7 +52,6 @@ export const routesPart = agentPart({
       admit: async (endpoint) => load()?.then(() => routes?.admit(endpoint)),
       pending: async () => load()?.then(() => routes?.pending()),
       report: () => routes?.report() ?? {},
-      featuresInUse: () => ({ routes: routes?.ranges ?? [] }),
       hostUses: () => routes?.hostUses() ?? {},
       exitsBlocked: (ranges) => routes?.exitsBlocked(ranges),
       tenantProblems: () => routes?.tenantProblems() ?? [],

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { MachineView, Tenancy } from "../../../base/tenancy/index.ts";
-import { capabilities } from "../../../control/index.ts";
 import { visibleItem } from "../../../control/server/tenants/visible-items.ts";
 import { fullBackup } from "../../../daemon/server/full-backup.ts";
 import { type FabricIdentity, routesKey } from "../../../registry/index.ts";
@@ -12,14 +11,12 @@ import { routesPart } from "./part.ts";
 
 const lan = { range: "10.0.5.0/24", via: ["s1"], networks: ["shop"] };
 const shop = { name: "shop", pools: [{ cidr: "10.40.0.0/16" }] };
-const earlier = { version: "0.9.0", capabilities: capabilities.filter((each) => each !== "routes") };
 
 async function open() {
   const server = await declaredFabric();
   const join = async (name: string, more: Partial<FabricIdentity> = {}, id?: string) => {
     const { fabric, ...node } = { ...nodeRecord(name), ...(id && { id }) };
-    const release = { version: "0.10.0", capabilities };
-    await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, release, ...more } }) });
+    await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, ...more } }) });
   };
   await join("s1");
   await join("s2");
@@ -68,13 +65,6 @@ describe("add()", () => {
     await fabric.createNetwork({ name: "vault", pools: [{ cidr: "10.41.0.0/16" }], policy: "internal" });
     await fabric.createNetwork({ name: "flat", pools: [{ cidr: "10.42.0.0/16" }], backend: "direct" });
     await expect(async () => routes.add({ ...lan, ...change })).rejects.toThrow(message);
-  });
-
-  test("refuses a route while a node runs an earlier release", async () => {
-    const { routes, join } = await open();
-    await join("old", { release: earlier });
-    await expect(routes.add({ ...lan, via: ["old"] })).rejects.toThrow("runs a release without routes");
-    await expect(routes.add(lan)).rejects.toMatchObject({ code: "CONTROL_CAPABILITY_MISSING" });
   });
 
   test("stores only one of two overlapping routes that arrive together", async () => {
@@ -126,17 +116,13 @@ describe("update()", () => {
     expect(await routes.update(lan.range, { via: ["s1"] })).not.toMatchObject(replaced);
   });
 
-  test("restricts and repairs a route while its gateway is gone, and a node runs an earlier release", async () => {
-    const { routes, join, writer } = await open();
+  test("restricts and repairs a route while its gateway is gone", async () => {
+    const { routes, writer } = await open();
     await routes.add({ ...lan, nodes: true });
     await writer.removeNode("s1");
-    await join("old", { release: earlier });
     expect(await routes.update(lan.range, { nodes: false })).toMatchObject({ nodes: false });
     await expect(routes.update(lan.range, { via: ["s1"] })).rejects.toThrow("is not in the fabric");
     expect(await routes.update(lan.range, { via: ["s2"] })).toMatchObject({ via: ["s2"] });
-    await expect(routes.update(lan.range, { nodes: true })).rejects.toMatchObject({
-      code: "CONTROL_CAPABILITY_MISSING",
-    });
   });
 });
 
@@ -222,8 +208,8 @@ test("a declaration creates, restores, widens and removes a route", async () => 
   expect(await routes.list()).toEqual([]);
 });
 
-test("a declared route is restricted and restored while a gateway is gone, and a node runs an earlier release", async () => {
-  const { routes, apply, restorer, writer, join } = await open();
+test("a declared route is restricted and restored while a gateway is gone", async () => {
+  const { routes, apply, restorer, writer } = await open();
   const declared = (nodes: boolean, via = ["s1", "s2"]) => ({
     set: "site",
     routes: [{ ...lan, via, nodes }],
@@ -232,7 +218,6 @@ test("a declared route is restricted and restored while a gateway is gone, and a
   await writer.removeNode("s1");
   await apply(declared(false));
   await routes.update(lan.range, { nodes: true });
-  await join("old", { release: earlier });
   await restorer.check();
   expect(await routes.get(lan.range)).toMatchObject({ nodes: false });
   await expect(apply(declared(false, ["s2", "nobody"]))).rejects.toThrow("is not in the fabric");

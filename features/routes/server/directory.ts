@@ -5,7 +5,7 @@ import { type Cidr, cidrContains, isIp, parseIp, rangeCidrs } from "../../../bas
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord } from "../../../base/text/index.ts";
-import { assertFabricOffers, type NodeReports } from "../../../daemon/server/index.ts";
+import type { NodeReports } from "../../../daemon/server/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { containerNameKind, fabricNodeName, type RegistryReads, routesKey } from "../../../registry/index.ts";
 import { putRecord, readKeys, type Store, type StoreItem, update } from "../../../store/index.ts";
@@ -56,15 +56,12 @@ export class RouteDirectory {
     return defineRoute(input, (node) => fabricNodeName(this.#sources.registry, node));
   }
 
-  /** @throws ROUTE_INVALID, ROUTE_EXISTS, ROUTE_LIMIT, CONTROL_CAPABILITY_MISSING */
+  /** @throws ROUTE_INVALID, ROUTE_EXISTS, ROUTE_LIMIT */
   check(
     route: RouteSpec,
     networks: readonly RoutedNetwork[],
     routes: readonly RouteSpec[],
-    {
-      current,
-      keptGateways = [],
-    }: { current?: RouteSpec | undefined; keptGateways?: readonly string[] } = {},
+    keptGateways: readonly string[] = [],
   ): void {
     const { registry } = this.#sources;
     checkRoute(route, {
@@ -75,12 +72,6 @@ export class RouteDirectory {
       publicRanges: registry.publicAddresses.ranges.flatMap(rangeCidrs),
       node: (name) => registry.node(name),
     });
-    // A node of an earlier release that has joined since prevents neither a repair nor a restriction.
-    const admitsMore =
-      !current ||
-      (route.nodes && !current.nodes) ||
-      route.networks.some((name) => !current.networks.includes(name));
-    if (admitsMore) assertFabricOffers(registry, `define route ${route.range}`, { routes: [route.range] });
   }
 
   /** @throws the errors of `check` */
@@ -165,7 +156,7 @@ export class RouteDirectory {
       const route = decide(before);
       const specs = routes.map((each) => specOf(each, networks));
       const keptGateways = namesGateways ? [] : (current?.via ?? []);
-      this.check(route, networks, specs, { current: before, keptGateways });
+      this.check(route, networks, specs, keptGateways);
       const changedAtMs = Math.max(clock.wallMs(), (current?.changedAtMs ?? 0) + 1);
       const acceptsWays = !current || (namesGateways && isDeepStrictEqual(route.via, current.via));
       const record: RouteRecord = {

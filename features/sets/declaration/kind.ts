@@ -8,7 +8,6 @@
 import type { ServerBackends } from "../../../api/index.ts";
 import { decodeFile, oneValue } from "../../../base/files/index.ts";
 import type { BgpPeerStore } from "../../../bgp/index.ts";
-import type { FabricUse } from "../../../control/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import type { Rights } from "../../../registry/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
@@ -28,8 +27,6 @@ export interface DeclarationHost
   readonly tenants: () => Promise<TenantDirectory>;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;
-  /** @throws CONTROL_CAPABILITY_MISSING */
-  assertOffered(action: string, use: FabricUse): void;
   /** @throws IPAM_NETWORK_INVALID if a pool overlaps the addresses of services */
   assertNoServiceRange(network: NetworkRecord): void;
 }

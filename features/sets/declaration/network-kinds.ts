@@ -6,7 +6,7 @@ import { count, someOf } from "../../../base/text/index.ts";
 import { assertNoDuplicate, type BgpPeer, defineBgpPeer } from "../../../bgp/index.ts";
 import { exportedName } from "../../../control/index.ts";
 import { checkPlan, type NetworkRecord } from "../../../ipam/index.ts";
-import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../../policy/index.ts";
+import { assertNetworksExist, type KubernetesPolicy, plainPolicy } from "../../../policy/index.ts";
 import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertFitsGateway } from "../../peers/server/peer-records.ts";
@@ -55,7 +55,6 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
           `declare network "${spec.name}": there is no tenant "${tenant}"; add it to the section tenants`,
         );
       host.assertNoServiceRange(recordOf(spec));
-      host.assertOffered(`declare network "${spec.name}"`, { networks: [spec] });
       await fabric.assertSuitsSwarms(`declare network "${spec.name}"`, spec);
     },
     async checkRemoval(name) {
@@ -117,7 +116,6 @@ export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, Kuber
     show: ({ metadata: { annotations }, spec }) => ({ annotations, ...spec }),
     async check(spec, after) {
       assertNetworksExist([spec], await after<Network>("networks"));
-      host.assertOffered(`apply policy ${nameOf(spec)}`, { policies: [policyOf(spec)] });
     },
     put: (spec) => policies.applyPolicies([spec]),
     remove: ({ metadata: { namespace = "", name } }) => policies.removePolicy(namespace, name),
@@ -166,7 +164,6 @@ export function bgpPeerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpP
     read: async () => byName(await bgp.list(), ({ name }) => name),
     async check(spec, after) {
       assertNoDuplicate(spec, await after<BgpPeer>("bgpPeers"));
-      host.assertOffered(`add BGP peer "${spec.name}"`, { bgpPeers: [spec] });
     },
     put: (spec) => bgp.put(spec),
     remove: ({ name }) => bgp.remove(name),
@@ -187,10 +184,7 @@ export function routeKind({ routes }: DeclarationHost): Kind<Entry<"routes">, Ro
     read: async () => byName(await routes.specs(), ({ range }) => range),
     show: ({ range: _, ...rest }) => rest,
     check: async (spec, after, _adopts, current) =>
-      routes.check(spec, await after<Network>("networks"), await after<RouteSpec>("routes"), {
-        current,
-        keptGateways: current?.via ?? [],
-      }),
+      routes.check(spec, await after<Network>("networks"), await after<RouteSpec>("routes"), current?.via),
     // A route that leaves must free its range before an overlapping one is written.
     replaces: () => false,
     boundNetworks: ({ networks }) => networks,

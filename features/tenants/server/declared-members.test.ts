@@ -1,7 +1,6 @@
 /** The servers write the members of the operator's sets by name. A successor gets them only with a confirmation. */
 import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { capabilities } from "../../../control/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { policy } from "../../../test/fixtures/declared-fabric.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
@@ -14,7 +13,7 @@ const policies = [policy("open", { ingress: [{}] }, { namespace: "physics" })];
 async function withGateway() {
   const server = await tenantFabric();
   const { fabric, ...node } = nodeRecord("s1");
-  const release = { version: "0.10.0", capabilities };
+  const release = { version: "0.10.0", capabilities: [] };
   await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, release } }) });
   const admitted = async () => (await (await server.parts.get(routesPart)()).specs())[0]?.networks;
   const headers = { "x-consul-token": server.root };

@@ -16,7 +16,6 @@ import {
   tenantsPrefix,
 } from "../../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
-import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import type { NetworkSpec } from "../../../ipam/index.ts";
 import { namesTenant } from "../../../policy/index.ts";
 import {
@@ -137,7 +136,7 @@ export class TenantDirectory {
     return acl;
   }
 
-  /** Returns the fabric's ACLs if the tenant can be added. @throws TENANT_INVALID, TENANT_EXISTS, TENANT_NAMES_TAKEN, CONTROL_CAPABILITY_MISSING */
+  /** Returns the fabric's ACLs if the tenant can be added. @throws TENANT_INVALID, TENANT_EXISTS, TENANT_NAMES_TAKEN */
   async check({ name, adopt }: TenantSpec) {
     const { registry, acl } = this.#sources;
     const action = additionOf(name);
@@ -153,7 +152,6 @@ export class TenantDirectory {
       );
     await registry.barrier();
     if (registry.acl.tenants.has(name)) throw exists(name);
-    assertFabricOffers(registry, action, { hasTenants: true });
     await this.#sources.admit(action);
     const taken = adopt ? [] : await this.#holdings(name);
     const readers = adopt ? [] : tokensWithRightsOn(name, registry.acl).map(({ id }) => id);

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { tenantLabel, tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { failoversPrefix } from "../../../control/index.ts";
-import { anonymousTokenId, assertLoginShare, narrowedLogins, noGrants } from "../../../registry/index.ts";
+import { anonymousTokenId, assertLoginShare, noGrants } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { policy } from "../../../test/fixtures/declared-fabric.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
@@ -279,21 +279,6 @@ test("a role keeps its tenant while a token or a login would keep other rights w
   await ask(root, "DELETE", "/v1/acl/binding-rule/00000000-0000-4000-8000-000000000001");
   await ask(root, "PUT", "/v1/acl/token", { Roles: [role] });
   await ask(root, "DELETE", path);
-});
-
-test("a rollback is refused while a role or a binding rule would restrict a login", async () => {
-  const { ask, root, registry, role, bind } = await fabricWithLogins();
-  const { ID } = await ask(root, "PUT", "/v1/acl/policy", {
-    Name: "reads",
-    Rules: 'key_prefix "physics/" { policy = "read" }',
-  });
-  await bind("role", "value.team == a", "role", "ci");
-  await bind("share", "value.team == a", "policy", "read-all");
-  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: [] });
-  await bind("narrow", "value.team == a", "policy", "reads");
-  expect(narrowedLogins(registry.acl)).toEqual({ roles: [], rules: ["share", "narrow", "role"] });
-  await ask(root, "PUT", `/v1/acl/role/${role.ID}`, { ...role, Policies: [{ ID }] });
-  expect(narrowedLogins(registry.acl).roles).toEqual(["ci"]);
 });
 
 test("the logins of a tenant get only its share of the tokens", async () => {

@@ -11,7 +11,6 @@ import { TenantTurns } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { assertQuota, knownTenant } from "../../../base/tenancy/index.ts";
-import { assertFabricOffers } from "../../../daemon/server/index.ts";
 import {
   type AclReads,
   anonymousTokenId,
@@ -44,7 +43,7 @@ export class TenantTokens {
     return validTokens(registry.acl, clock, tenant).map((token) => this.#shown(token, rights));
   }
 
-  /** @throws TENANT_INVALID, TENANT_NOT_FOUND, TENANT_QUOTA, TENANT_TOKEN_REFUSED, CONTROL_CAPABILITY_MISSING */
+  /** @throws TENANT_INVALID, TENANT_NOT_FOUND, TENANT_QUOTA, TENANT_TOKEN_REFUSED */
   async create(rights: Rights, spec: TenantTokenSpec): Promise<NewTenantToken> {
     const { registry, clock } = this.#sources;
     const action = "create a token";
@@ -67,7 +66,6 @@ export class TenantTokens {
         ...(creator && { creator: { id: creator.id, createdAtMs: creator.createdAtMs } }),
       };
       const isOfTeam = readOnly || creator !== undefined;
-      if (isOfTeam) assertFabricOffers(registry, action, { hasTeamTokens: true });
       const record = knownTenant(action, tenant, registry.acl.tenants);
       assertQuota(action, record, "tokens", countedTokens(registry.acl, clock, tenant) + 1);
       const expiresAtMs = Math.min(

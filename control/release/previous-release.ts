@@ -1,0 +1,47 @@
+/** What release 0.10.0 needs from its peers, and this release does not read. */
+
+/**
+ * Release 0.10.0 reads these names from hellos, welcomes, node records, server records and the servers' reports. It withholds
+ * a feature from a peer without its name. The list is frozen: a new feature depends on the fabric's level instead.
+ */
+export const previousCapabilities: readonly string[] = [
+  "path-probes",
+  "path-monitor",
+  "policies",
+  "services",
+  "bridge",
+  "bgp",
+  "bgp-session-options",
+  "wireguard",
+  "public-addresses",
+  "links",
+  "network-labels",
+  "relay-list",
+  "ephemeral-nodes",
+  "node-leave",
+  "node-peers",
+  "cluster-policies",
+  "pod-peers",
+  "domain-names",
+  "nomad-job-label",
+  "audit-mode",
+  "reports",
+  "group-reports",
+  "http-batches",
+  "peers",
+  "separate-networks",
+  "encryption",
+  "lease-lengths",
+  "closed-networks",
+  "tenants",
+  "shared-networks",
+  "denied-ranges",
+  "docker-networks",
+  "swarm-networks",
+  "narrowed-tokens",
+  "team-tokens",
+  "node-host-names",
+  "consul-move",
+  "routes",
+  "flows",
+];

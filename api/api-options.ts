@@ -91,7 +91,7 @@ export interface ServerBackends {
   /** Returns the stored sets, for a snapshot. */
   readonly setRecords?: () => Promise<readonly SnapshotRecord[]>;
   /** Loads the operations of the features. `lazyApi` calls it, and passes the result as `featureOperations`. */
-  readonly loadOperations?: () => Promise<readonly Operation[]>;
+  readonly loadOperations?: (isOwnSocket: boolean) => Promise<readonly Operation[]>;
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
   /** Counts the writes in progress on all listeners of the server. */

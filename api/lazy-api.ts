@@ -24,5 +24,7 @@ export function lazyApi(options: ApiOptions): ApiHandler {
 
 async function loadApi(options: ApiOptions): Promise<ApiHandler> {
   const { createApi } = await import("./create-api.ts");
-  return createApi({ ...options, featureOperations: (await options.server?.loadOperations?.()) ?? [] });
+  const { server } = options;
+  const featureOperations = (await server?.loadOperations?.(server.trust !== undefined)) ?? [];
+  return createApi({ ...options, featureOperations });
 }

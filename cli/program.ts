@@ -40,6 +40,7 @@ import { defineStatus } from "./definitions/status.ts";
 import { defineTenant } from "./definitions/tenant.ts";
 import { defineToken } from "./definitions/token.ts";
 import { defineTrace } from "./definitions/trace.ts";
+import { defineUpgrade } from "./definitions/upgrade.ts";
 import { defineVersion } from "./definitions/version.ts";
 import { defineWait } from "./definitions/wait.ts";
 import { defineWatch } from "./definitions/watch.ts";
@@ -121,7 +122,7 @@ const groups: Readonly<Record<string, readonly Definition[]>> = {
     defineAcl,
     defineCa,
   ],
-  "Backup and recovery:": [defineSnapshot, defineRecover],
+  "Backup, recovery and upgrade:": [defineSnapshot, defineRecover, defineUpgrade],
   "Other datacenters:": [defineLink, defineExport],
   "Container runtimes:": [defineDocker, defineCni, defineNetavark, defineKubernetes],
   "Other commands:": [defineVersion, (program) => program.helpCommand(true)],

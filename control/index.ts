@@ -33,6 +33,7 @@ export {
   inParts,
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
+export { describeRelease, levelOf, refusalBelow, releaseAt } from "./release/level.ts";
 export { previousCapabilities } from "./release/previous-release.ts";
 export type { OtherServers } from "./server/calls/other-servers.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";

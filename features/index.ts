@@ -33,6 +33,7 @@ export type {
   Tenant,
   TenantToken,
 } from "./tenants/shapes.ts";
+export type { Upgrade } from "./upgrade/routes.ts";
 
 /** Loads the test of whether the fast path suits this host, for the set-up and the doctor. */
 export const loadFastPathObstacles = () => import("./fast-path/obstacles.ts");

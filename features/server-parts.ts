@@ -15,6 +15,7 @@ import {
   descriptorsPart,
   federationPart,
   issuerPart,
+  levelPart,
   machinePart,
   nodeReportsPart,
   overviewPart,
@@ -47,6 +48,7 @@ import { announcementsPart, publicAddressesPart } from "./public-addresses/serve
 import { routesPart } from "./routes/server/part.ts";
 import { setsPart } from "./sets/part.ts";
 import { tenantsPart } from "./tenants/server/part.ts";
+import { upgradePart } from "./upgrade/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
   machinePart,
@@ -63,6 +65,7 @@ export const serverParts: readonly ServerPart[] = [
   serverWatchPart,
   serverClocksPart,
   poolsPart,
+  levelPart,
   podNetworkPart,
   publicAddressesPart,
   settingsPart,
@@ -85,6 +88,8 @@ export const serverParts: readonly ServerPart[] = [
   tenantsPart,
   setsPart,
   consulMovePart,
+  // Collects the hook `migrations` of the parts above.
+  upgradePart,
   // Collects the hooks `backends` and `operations` of the parts above.
   apiPart,
   kubernetesPart,

@@ -128,6 +128,7 @@ export {
   parsePolicyKey,
   policyClusterKey,
   publicAddressPrefix,
+  pulseKey,
   queriesPrefix,
   serversPrefix,
   serviceAddressPrefix,

@@ -232,7 +232,7 @@ test("every route has one row in the table of rights, and every row a route", as
 
 test("the tested API has the operations of every part of a server", async () => {
   const { featureOperations = [] } = (await guardedApi()).options;
-  const ofParts = await (await declaredFabric()).loadOperations();
+  const ofParts = await (await declaredFabric()).loadOperations(true);
   const fix = "add the feature to test/fixtures/feature-operations.ts";
   expect(featureOperations.map(({ id }) => id).sort(), fix).toEqual(ofParts.map(({ id }) => id).sort());
 });

@@ -2,11 +2,11 @@
  * `heddle recover quorum --force`: makes this server's member of etcd a cluster of its own. Access to the data directory
  * is the right to do so, because no token can be checked without a quorum.
  */
-import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import { runningProcesses } from "../../daemon/index.ts";
+import { ask } from "../ask.ts";
 import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
 import { localMember } from "../local-member.ts";
@@ -47,7 +47,7 @@ async function recover(flags: QuorumFlags): Promise<void> {
       `recover the quorum: writes that only the lost servers had will be lost; if those servers stay off, run \`heddle recover quorum --force${gone}\``,
     );
   }
-  const gone = flags.gone ?? (lost.length > 0 && process.stdin.isTTY ? await ask(lost) : []);
+  const gone = flags.gone ?? (lost.length > 0 ? await askWhichAreGone(lost) : []);
   const isServerRunning = () => runningProcesses(flags.runDir).some(({ role }) => role !== "agent");
   const state = await member.force(gone, isServerRunning);
   const isAnswering = state === "forced" && (await whenAnswering(flags.runDir, isServerRunning));
@@ -80,14 +80,9 @@ export async function whenAnswering(runDir: string, isServerRunning: () => boole
   return false;
 }
 
-async function ask(lost: readonly string[]): Promise<readonly string[]> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+async function askWhichAreGone(lost: readonly string[]): Promise<readonly string[]> {
   const question = `These servers do not respond: ${lost.join(" ")}
 If they are only out of reach, they may still take writes, and those writes will be lost.
 Type their names to confirm that they are off, and stay off: `;
-  try {
-    return (await terminal.question(question).catch(() => "")).split(/[\s,]+/).filter(Boolean);
-  } finally {
-    terminal.close();
-  }
+  return (await ask(question))?.split(/[\s,]+/).filter(Boolean) ?? [];
 }

@@ -1,5 +1,4 @@
 /** `heddle tenant add | ls | show | update | rm`. */
-import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
@@ -8,6 +7,7 @@ import { type QuotaName, quotaNames, tenantQuotas } from "../../base/tenancy/ind
 import { count, formatNumber, parseQuantity, shellWord, someOf } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
+import { ask } from "../ask.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
@@ -218,11 +218,9 @@ async function confirm(name: string, owns: string): Promise<void> {
   const refuse = (why: string) =>
     new FabricError("CLI_USAGE", `remove tenant ${name}: ${why}. Nothing was removed`);
   process.stderr.write(`${printableLines(owns)}\n`);
-  if (!process.stdin.isTTY) throw refuse("there is no terminal to ask; confirm with --yes");
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const typed = await terminal.question("Type its name to remove all of this: ").catch(() => "");
-  terminal.close();
-  if (typed.trim() !== name) throw refuse("the answer was not its name; run the command again");
+  const typed = await ask("Type its name to remove all of this: ");
+  if (typed === undefined) throw refuse("there is no terminal to ask; confirm with --yes");
+  if (typed !== name) throw refuse("the answer was not its name; run the command again");
 }
 
 async function removeAfterQuarantine(client: ApiClient, name: string): Promise<void> {

@@ -86,6 +86,7 @@ export interface ControlServerOptions {
   readonly dnsDomains?: readonly string[] | undefined;
   /** The Kubernetes clusters whose nodes may join, by name. */
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
+  readonly refusalOfRelease?: SessionContext["refusalOfRelease"];
   readonly admitServer?: SecureListenerOptions["admitServer"];
   readonly answerMember?: SecureListenerOptions["answerMember"];
   readonly onEphemeralRefused?: SecureListenerOptions["onEphemeralRefused"];
@@ -315,6 +316,7 @@ export class ControlServer {
       joins: new JoinQueue(this.#limits.joinsMax),
       limits: this.#limits,
       pulse: options.pulse,
+      refusalOfRelease: options.refusalOfRelease,
       onReport: options.onReport,
       joined: (stream, session) => {
         this.#admission.passed(stream.caller.address);

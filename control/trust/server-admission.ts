@@ -10,6 +10,8 @@ import { serverTls } from "./server-tls.ts";
 export interface JoiningServer {
   readonly name: string;
   readonly address: string;
+  /** Empty for release 0.10.0. */
+  readonly version: string;
   /** True if the admitting server must only check the request. */
   readonly isProbe: boolean;
   /** Empty if the server joins at `address`. */

@@ -16,10 +16,11 @@ import {
   usesOf,
 } from "../../ipam/index.ts";
 import { encryptionKey, writeEncryption } from "../../registry/index.ts";
-import type { Store } from "../../store/index.ts";
+import { levelItem, levelKey, levels, type Store } from "../../store/index.ts";
 import type { Log } from "../process/log.ts";
 
 const name = "default";
+const foundingKeys = [encryptionKey, ipamKeys.leaseLengths, levelKey];
 
 export interface DefaultNetworkOptions {
   readonly store: Store;
@@ -35,20 +36,21 @@ export interface DefaultNetworkOptions {
 
 /**
  * Creates the network in a store that was never written to, so it does not return after an operator has deleted it.
- * Such a store also gets encryption between sites and long node leases. They come first, so that no crash leaves a new
+ * Such a store also gets encryption between sites, long node leases and the top level. They come first, so that no crash leaves a new
  * fabric without them.
  * Returns the network's current pools.
  * @throws DAEMON_OPTION_INVALID, IPAM_NETWORK_INVALID
  */
 export async function createDefaultNetwork(options: DefaultNetworkOptions): Promise<readonly Cidr[]> {
   const { store, pools, desired, reserved = [], log, used = usedRanges } = options;
-  const { items } = await store.range("", { limit: 3, keysOnly: true });
-  if (items.every(({ key }) => key === encryptionKey || key === ipamKeys.leaseLengths)) {
+  const { items } = await store.range("", { limit: foundingKeys.length + 1, keysOnly: true });
+  if (items.every(({ key }) => foundingKeys.includes(key))) {
     const others = reserved.map((cidr): UsedRange => ({ cidr, kind: "route", use: `pool ${cidr}` }));
     const cidrs = desired === undefined ? drawn([...used(), ...others], log) : checked(desired, used(), log);
+    await store.seal?.(levels.own);
     await store.txn({
       compare: [{ key: encryptionKey, modRevision: 0 }],
-      success: [writeEncryption("on"), newFabricLeaseLengths()],
+      success: [writeEncryption("on"), newFabricLeaseLengths(), { op: "put", ...levelItem(levels.own) }],
     });
     if (cidrs.length > 0) await create(pools, cidrs);
   }

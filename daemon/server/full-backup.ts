@@ -29,7 +29,7 @@ import {
   wireguardPeerKeys,
   withNames,
 } from "../../registry/index.ts";
-import { pages, type Store } from "../../store/index.ts";
+import { levelIn, levelKey, levels, pages, type Store, upgradePrefix } from "../../store/index.ts";
 import { aclModeKey, aclModeOfBackup } from "./acl.ts";
 
 const prefixes = [
@@ -42,6 +42,7 @@ const prefixes = [
   routesKey,
   serviceAddressPrefix,
   federationPrefix,
+  upgradePrefix,
 ];
 const leftOut = [
   "trust/tokens/",
@@ -70,12 +71,21 @@ export async function fullBackup(store: Store, registry: Registry): Promise<Full
   return { revision, records: all() };
 }
 
-/** Restores the backup in one revision. @throws DAEMON_STORE_IN_USE, REGISTRY_SNAPSHOT_INVALID, STORE_LIMIT */
+/** Restores the backup in one revision. @throws API_SNAPSHOT_NEWER, DAEMON_STORE_IN_USE, REGISTRY_SNAPSHOT_INVALID, STORE_LIMIT */
 export async function restoreFullBackup(
   store: Store,
   clock: Clock,
   records: readonly SnapshotRecord[],
 ): Promise<{ readonly wasEmpty: boolean }> {
+  const level = levelIn(records.find(({ key }) => key === levelKey)?.value);
+  if (!(level <= levels.own))
+    throw new FabricError(
+      "API_SNAPSHOT_NEWER",
+      "restore a complete store: a newer release has finished its upgrade",
+      {
+        fix: "use the release that saved the backup, or a later one. Nothing was changed",
+      },
+    );
   const strange = records.find((record) => !isOwn(record.key) && !isSnapshotRecord(record));
   if (strange) {
     throw new FabricError(
@@ -98,6 +108,7 @@ export async function restoreFullBackup(
     ...(lacksMode ? [{ key: aclModeKey, value: Buffer.from(mode) }] : []),
     gatheringMark(clock.wallMs()),
   ];
+  await store.seal?.(level);
   await store.replace({ items, replaces: () => true });
   return { wasEmpty };
 }

@@ -7,6 +7,13 @@ export type { BackupRecord } from "./backups/backup-log.ts";
 export { examineBackups } from "./backups/examine-backups.ts";
 export { backupsPart } from "./backups/part.ts";
 export { barrierPart } from "./barrier/part.ts";
+export {
+  describePeers,
+  type FabricLevel,
+  type Migration,
+  type Peer,
+  type UpgradeState,
+} from "./fabric-level.ts";
 export { machinePart } from "./machine-part.ts";
 export { admissionPart } from "./parts/admission.ts";
 export { apiPart, backendsPart, federationPart, issuerPart } from "./parts/backends.ts";
@@ -14,6 +21,7 @@ export { serverClocksPart } from "./parts/clocks.ts";
 export { clusterPart } from "./parts/cluster.ts";
 export { controlPart, recoveryPart } from "./parts/control.ts";
 export { presencePart, singletonsPart } from "./parts/duties.ts";
+export { levelPart } from "./parts/level.ts";
 export { questionsPart } from "./parts/questions.ts";
 export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { settingsPart } from "./parts/settings.ts";

@@ -8,6 +8,7 @@ import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { KubernetesPolicy } from "../../policy/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
+import type { Migration } from "./fabric-level.ts";
 import type { StoredSetting } from "./shared-settings.ts";
 
 export interface ServerEvents {
@@ -59,8 +60,13 @@ export interface ServerHooks {
   reportToAgents?(json: string): void;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */
   readonly setting?: StoredSetting;
-  /** Loads the routes of a feature, at the first request to the API. Parts with this hook precede the part `API`. */
-  readonly operations?: () => Promise<readonly Operation[]>;
+  /** The part's work at `heddle upgrade finish`, in order. Parts with this hook precede the part `upgrade`. */
+  readonly migrations?: readonly Migration[];
+  /**
+   * Loads the routes of a feature, at the first request to the API. `isOwnSocket` is true for the server's local socket. Parts
+   * with this hook precede the part `API`.
+   */
+  readonly operations?: (isOwnSocket: boolean) => Promise<readonly Operation[]>;
   /** Adds backends to the routes in `api`. Parts with this hook precede the part `API`. */
   readonly backends?: Partial<ServerBackends>;
   /** Adds backends to the routes about this process, on a server without an agent. */

@@ -34,6 +34,8 @@ const lazy = [
   "features/flow-log/agent/flow-log.ts",
   "features/kubernetes/client/",
   "features/lease-lengths/routes.ts",
+  "features/upgrade/finish.ts",
+  "features/upgrade/routes.ts",
   "features/peers/agent/gateway.ts",
   "features/peers/server/directory.ts",
   "features/peers/server/routes.ts",

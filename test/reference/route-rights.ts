@@ -135,6 +135,8 @@ const rows = `
 /v1/heddle/encryption | PUT | operator:write | - | no no yes no
 /v1/heddle/lease-lengths | GET | operator:read | - | no no yes no
 /v1/heddle/lease-lengths | PUT | operator:write | - | no no yes no
+/v1/heddle/upgrade | GET | operator:read | - | no no yes no
+/v1/heddle/upgrade/finish | POST | operator:write | - | no no yes no
 /v1/heddle/explain | GET | agent:read | - | no no yes no
 /v1/heddle/exports | GET | operator:read | - | no no yes no
 /v1/heddle/exports | POST | operator:write | - | no no yes no

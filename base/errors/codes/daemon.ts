@@ -111,6 +111,11 @@ export const daemonCodes = [
    */
   "DAEMON_NODE_IS_SERVER",
   /**
+   * `heddle upgrade finish` changed nothing: a server or a live node runs the previous release, or a recovery is running.
+   * Fix: Upgrade the hosts that the message names, or complete the recovery. Then repeat the command.
+   */
+  "DAEMON_UPGRADE_REFUSED",
+  /**
    * A running process refused its changed configuration, or did not answer. It keeps its previous settings.
    * Fix: Correct the file as the message says, and reload again. A restart with this file would fail.
    */

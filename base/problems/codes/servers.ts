@@ -90,6 +90,10 @@ export const serverProblems = {
   "node-one-server": {},
   /** A setting that must be the same on all servers differs between them, or from the value that the fabric uses. */
   "settings-differ": {},
+  /** All hosts run this release, but `heddle upgrade finish` has not run, or was interrupted. */
+  "upgrade-unfinished": { explainedBy: ["recovery-running"] },
+  /** A server or a node runs a release that the fabric no longer works with. */
+  "release-too-old": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */
   "recovery-running": {},
   /** A node has shown that the store was restored from an older copy, so the servers have begun a recovery. */

@@ -192,12 +192,13 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
 /** The token is spent last, so that a refusal leaves it valid. */
 function serveAdmission(grpc: GrpcServer, { admitServer, store, clock, log }: SecureListenerOptions): void {
   const admit = async (request: AdmitServerRequest, { caller }: { readonly caller: { address: string } }) => {
-    const { name, address, publicAddress, greeting, isProbe, ...proof } = request;
+    const { name, address, version, publicAddress, greeting, isProbe, ...proof } = request;
     await checkServerToken(store, clock, proof);
     if (await isEphemeral(store, readNodeName(name).toLowerCase())) throw ephemeralServer(name);
     const json = await admitServer?.({
       name,
       address,
+      version,
       publicAddress,
       greeting,
       isProbe,

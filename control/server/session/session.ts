@@ -72,6 +72,8 @@ export interface SessionContext {
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
   readonly confinementOf: (agent: HelloNode, tenant: string) => Promise<Confinement>;
+  /** Returns the refusal of an agent whose release is too old. It is asked at each heartbeat too, because the level can rise. */
+  readonly refusalOfRelease?: ((agent: HelloNode) => FabricError | undefined) | undefined;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -255,7 +257,12 @@ export class Session implements Due, MessageReader<AgentMessage> {
       return;
     }
     switch (kind.case) {
-      case "heartbeat":
+      case "heartbeat": {
+        const refusal = this.#context.refusalOfRelease?.(phase.agent);
+        if (refusal) {
+          this.end(refusal);
+          return;
+        }
         this.#reportStoreLost(phase.live);
         this.#allowedMs = allowanceMs(kind.value.roundTripMs);
         this.#sendHeartbeat(kind.value.sequence, phase.live.allowsFor(kind.value.roundTripMs));
@@ -263,6 +270,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         phase.live.heartbeat(kind.value.roundTripMs);
         phase.renewal.heartbeat(kind.value.sequence);
         return;
+      }
       case "subscribe":
         this.#subscriptions.subscribe(kind.value, phase.agent.name);
         return;
@@ -293,6 +301,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
   async #join(hello: Hello): Promise<void> {
     const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
     const agent = readHello(hello, this.#stream.caller.certified);
+    const refusal = this.#context.refusalOfRelease?.(agent);
+    if (refusal) return this.end(refusal);
     const held = readClaims(hello);
     table.add(agent, this);
     this.#agent = agent;

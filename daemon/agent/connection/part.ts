@@ -12,9 +12,11 @@ import {
   isSocket,
   keyOfServer,
   type RegistrationSource,
+  refusalBelow,
   routesTo,
   storeViewCache,
 } from "../../../control/index.ts";
+import { levels } from "../../../store/index.ts";
 import {
   directoryReportShape,
   readReport,
@@ -126,7 +128,11 @@ export const connectionPart = agentPart({
       onConcession: async (concession) => await lease()?.onConcession(concession),
       hasContainers: () => lease()?.hasContainers() ?? false,
       nodeCount: () => lease()?.nodeCount() ?? 0,
-      onJoined: async (welcome) => await lease()?.onJoined(welcome),
+      async onJoined(welcome) {
+        const refusal = refusalBelow(levels.previous, `join server "${welcome.server}"`, welcome.version);
+        if (refusal) throw refusal;
+        await lease()?.onJoined(welcome);
+      },
       onReport: (address, json) => {
         noteSharedStore();
         const directory = readReport(directoryReportShape, json)?.directory;

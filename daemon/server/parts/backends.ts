@@ -161,7 +161,8 @@ export const apiPart = serverPart({
   open({ parts }, { own }) {
     const api: typeof own & ServerBackends = Object.assign({}, own, ...parts.earlier("backends"));
     const loaders = parts.earlier("operations");
-    const loadOperations = async () => (await Promise.all(loaders.map((load) => load()))).flat();
+    const loadOperations = async (isOwnSocket: boolean) =>
+      (await Promise.all(loaders.map((load) => load(isOwnSocket)))).flat();
     return { value: { ...api, loadOperations } };
   },
 });

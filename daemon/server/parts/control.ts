@@ -27,6 +27,7 @@ import { serverPart } from "../server-part.ts";
 import { ShutOutNodes } from "../shut-out-nodes.ts";
 import { guardedPools } from "../tenant-pools.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
+import { levelPart } from "./level.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 import { serverWatchPart } from "./watch.ts";
@@ -43,10 +44,11 @@ export const controlPart = serverPart({
     reports: nodeReportsPart,
     watch: serverWatchPart,
     questions: questionsPart,
+    level: levelPart,
   },
   open(
     { options, clock, log, teardown, parts },
-    { address, storage, plan, authority, federation, api, reports, watch, questions },
+    { address, storage, plan, authority, federation, api, reports, watch, questions, level },
   ) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
@@ -100,6 +102,7 @@ export const controlPart = serverPart({
       clock,
       federation,
       ...(clusters && { clusters }),
+      refusalOfRelease: (agent) => level.refusalOf(agent),
       admitServer: (joining) => parts.hooks.find(({ admitServer }) => admitServer)?.admitServer?.(joining),
       answerMember: (json, source) =>
         parts.hooks.find(({ answerMember }) => answerMember)?.answerMember?.(json, source),

@@ -15,6 +15,7 @@ import {
 } from "../../../control/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
+import { version } from "../../process/version.ts";
 import { closedPorts, findWay, greet, portsWithout } from "./call-back.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
 import { rendezvousLimits } from "./limits.ts";
@@ -236,7 +237,7 @@ async function ask(
   waitMs: number,
 ): Promise<Admission> {
   const { name, address } = memberOf(options);
-  const request = { name, address, publicAddress: options.publicIp ?? "", claim, ...attempt };
+  const request = { name, address, version, publicAddress: options.publicIp ?? "", claim, ...attempt };
   const endMs = clock.monotonicMs() + waitMs;
   for (;;) {
     let last: FabricError | undefined;

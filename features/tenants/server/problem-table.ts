@@ -75,6 +75,8 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "server-unreachable": nothing,
   "node-one-server": nothing,
   "settings-differ": nothing,
+  "upgrade-unfinished": nothing,
+  "release-too-old": nothing,
   "recovery-running": nothing,
   "store-older": nothing,
   "tenant-nodes-newer": nothing,

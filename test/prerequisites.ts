@@ -12,7 +12,7 @@ import { containerDebian, manualDebian, minimalDebian } from "./lab/debian-root.
 import { hdfsJars, jobSystem } from "./lab/job-packages.ts";
 import { oldestNpm } from "./lab/oldest-npm.ts";
 import { condaPrograms, filesWithoutPrograms } from "./lab/programs.ts";
-import { builtRelease, earlierReleases, previous } from "./lab/releases.ts";
+import { builtRelease, previous } from "./lab/releases.ts";
 import { hostPackages } from "./lab/root/build.ts";
 import { siteTools } from "./lab/site-tools.ts";
 import type { TestFile } from "./test-files.ts";
@@ -40,10 +40,6 @@ const uses: readonly (readonly [use: RegExp, entries: () => CacheEntry | CacheEn
   [/\bprograms\(/, condaPrograms],
   [/\baddHost\(.*\broot: true\b/, hostPackages],
   [/\bprevious\b[^;]* from "[./a-z]*\/releases\.ts"/, () => builtRelease(previous)],
-  ...earlierReleases.map(
-    (release) =>
-      [new RegExp(`earlierRelease\\("${release.version}"\\)`), () => builtRelease(release)] as const,
-  ),
 ];
 
 export function prerequisitesOf(file: TestFile): CacheEntry[] {

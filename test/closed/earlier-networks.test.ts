@@ -1,19 +1,18 @@
-/** Routed clients while Docker and Heddle are upgraded, and Heddle is rolled back. The node h2 keeps the earlier release. */
+/** Routed clients while Docker is upgraded, in a new network and in two whose records are older than the setting. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { ipamKeys } from "../../ipam/index.ts";
 import { connects } from "../chaos/status/probes.ts";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { Engine } from "../lab/engine.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
+import { changeRecord } from "../lab/stored-records.ts";
 import { forward, serve, sh } from "./machines.ts";
 
-/** The last release that left routed clients to the firewall. */
-const open = earlierRelease("0.8.0");
-const fabric = new MixedFabric(open);
+const fabric = new MixedFabric(current);
 const host = fabric.host("h1");
 const engine = new Engine(host);
 /** Their gateways are h1 and h2. */
@@ -27,17 +26,19 @@ const addresses = new Map<string, string>();
 
 beforeAll(async () => {
   await fabric.startServers();
+  const earlier = ["shop", "office"];
+  for (const [i, name] of earlier.entries())
+    fabric.heddle("s1", "network", "create", name, "--pool", `10.5${i}.0.0/16`, "--backend", "vxlan");
+  await fabric.down("s1");
+  for (const name of earlier)
+    await changeRecord(fabric.host("s1"), ipamKeys.network(name), (record) => ({ ...record, generation: 0 }));
+  await fabric.start("s1");
   for (const name of fabric.agents) {
     sh(fabric.host(name), forward(1));
     await fabric.start(name);
   }
   await engine.start();
-  for (const [i, name] of ["shop", "office"].entries()) {
-    fabric.heddle("s1", "network", "create", name, "--pool", `10.5${i}.0.0/16`, "--backend", "vxlan");
-    await addContainer(name);
-  }
-  await fabric.install("s1", current);
-  await fabric.install("h1", current);
+  for (const name of earlier) await addContainer(name);
   writeFileSync(
     declaration,
     "set: fresh\nnetworks:\n  - { name: fresh, pools: [10.52.0.0/16], backend: vxlan }\n",
@@ -89,13 +90,7 @@ test("the upgrade to Docker 29 closes only the new network, and the status has a
   await expectOpen("office");
 });
 
-test("a network cannot be closed on all nodes while one has the earlier release", () => {
-  const { stderr } = fabric.tryHeddle("s1", "network", "update", "office", "--routed-clients", "closed");
-  expect(stderr).toContain("node h2 (0.8.0) lacks");
-});
-
-test("a server of the earlier release keeps the settings, and finds a declared network unchanged", async () => {
-  await fabric.install("s1", open, "--rollback", open.version);
+test("the settings survive other changes, and a declared network is unchanged", async () => {
   expect(JSON.parse(fabric.heddle("s1", "apply", declaration, "--json"))).toMatchObject({ steps: [] });
   for (const name of ["shop", "office"])
     fabric.heddle("s1", "network", "update", name, "--label", "stage=dev");
@@ -104,23 +99,7 @@ test("a server of the earlier release keeps the settings, and finds a declared n
   expect(problems()).toEqual([]);
 });
 
-test("after a rollback of the node, the earlier release takes the rules over and purges them", async () => {
-  const plan = fabric.heddle(
-    "h1",
-    "down",
-    "--rollback",
-    open.version,
-    "--dry-run",
-    "--data-dir",
-    host.dataDir,
-  );
-  expect(plan).toContain("release 0.8.0 will leave routed clients to the firewall");
-  await fabric.install("h1", open, "--rollback", open.version);
-  await expectOpen("shop", "office", "fresh");
-  expect(sh(host, "iptables -S; ip6tables -S")).not.toContain("0x1800");
-  await fabric.install("h1", current);
-  await expectOpen("office");
-  await fabric.down("h1", "--rollback", open.version);
-  await fabric.purge("h1", open);
+test("a purge removes the rules that close the networks", async () => {
+  await fabric.purge("h1", current);
   expect(sh(host, "nft list ruleset")).not.toMatch(/heddle/i);
 });

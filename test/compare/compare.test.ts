@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Comparison } from "./comparison.ts";
 import { compareSeed } from "./seeds.ts";
 
-/** With `npm run compare -- --previous`, release 0.9.0 differs on each because of that part. */
+/** Each seed has a part that the cache must notice. */
 const seeds = [
   [617, "uplink: bridge with br_netfilter"],
   [1285, "nft at egress: limit"],

@@ -53,7 +53,7 @@ export class Comparison {
   readonly #ends: readonly { readonly twin: Twin; readonly traffic: Traffic }[];
   readonly #patienceMs: readonly number[];
 
-  /** `program` is the `heddle` of an earlier release, whose differences are expected, and get little patience. */
+  /** `program` is the `heddle` of the previous release, whose differences are expected, and get little patience. */
   static async open(program?: string): Promise<Comparison> {
     return new Comparison(await openTwins(program), program ? [2000, 8000] : patienceMs);
   }

@@ -14,7 +14,7 @@ export interface Choice {
 
 export interface Plan extends Choice {
   readonly seeds: readonly number[];
-  /** The `heddle` of an earlier release. */
+  /** The `heddle` of the previous release. */
   readonly program?: string | undefined;
 }
 

@@ -136,7 +136,7 @@ export async function observeTraefik(
 }
 
 /**
- * Beside the Docker provider's default names, Heddle keeps those of 0.6.0, `PROJECT-SERVICE`, and routers use these. A router
+ * Beside the Docker provider's default names, Heddle has its own, `PROJECT-SERVICE`, and routers use these. A router
  * without a rule has the Docker provider's rule as `NAME-docker`. An object is left out only if its counterpart exists.
  */
 function withoutReleasedNames(objects: Objects, { name: project, services }: Project): Objects {

@@ -177,10 +177,9 @@ test("without an agent the refusal has a timeout, and the next agent takes it ov
   await cluster.fabric.agent(n1).killHard();
   expect(listed()).toMatch(/ip timeout 1m expires/);
   expect(await connects(crawler.container, crawlWeb.addresses)).toEqual([false, false]);
-  for (const way of [["--purge"], ["--rollback", "0.9.0", "--force"]])
-    expect(n1.run(n1.heddle("down", ...way, "--dry-run", "--data-dir", n1.dataDir))).toContain(
-      table.join(" "),
-    );
+  expect(n1.run(n1.heddle("down", "--purge", "--dry-run", "--data-dir", n1.dataDir))).toContain(
+    table.join(" "),
+  );
   // As the timeout does.
   n1.run(["nft", "flush", "set", ...table, "renewed"]);
   expect(await connects(crawler.container, crawlWeb.addresses)).toEqual([true, true]);

@@ -149,10 +149,6 @@ test("commands warn before a policy, a secret or a set loses its effect", () => 
   expect(heddle("plan", save("audit.yaml", audited)).stderr).toContain(
     "back/closed would no longer be enforced",
   );
-  const config = save("heddle.yaml", "log-format: json\nfast-path: false\nbackup-command: cat\n");
-  const { stderr } = heddle("down", "--rollback", "0.4.0", "--dry-run", "--config", config);
-  expect(stderr).toContain("do not restore sets (shop)");
-  expect(stderr).toContain(`0.4.0 does not start with fast-path, backup-command in ${config}`);
   const snapshot = join(h2.dataDir, "shop.snap");
   heddle("snapshot", "save", snapshot);
   heddle("apply", save("late.yaml", "set: late\nkeys: { late: { secretFile: password.txt } }"));

@@ -274,15 +274,6 @@ describe("a cached connection continues", () => {
     expect(cluster.fabric.component(h1, "fast path")).toBeUndefined();
     await round();
   });
-
-  test("after a rollback", async () => {
-    expect(heddle(far, "down", "--rollback", "0.4.0", "--dry-run")).toContain("heddle_arrive from eth0");
-    expect(settingsOf(far)).not.toBe(formerSettings);
-    heddle(far, "down", "--rollback", "0.4.0");
-    expect(settingsOf(far)).toBe(formerSettings);
-    expect(far.run(["nft", "list", "tables"])).not.toContain("heddle_fast_path");
-    await round();
-  });
 });
 
 test("a purge removes programs and table, and restores the settings", () => {

@@ -8,9 +8,6 @@ import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
-import { askApi } from "../lab/local-api.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
-import { startAgent } from "../lab/start.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -83,10 +80,8 @@ function isRunning(name: string): boolean {
 const web = ["-l", "heddle.service=web"];
 const routed = ["-l", "traefik.enable=true"];
 
-test("an upgrade from 0.6.0 withdraws variables, the output of a HEALTHCHECK and addresses that every host has", async () => {
-  const { token } = askApi<{ token: string }>(host, "tokens", { prefer: "server", body: {} });
-  const program = programOf(earlierRelease("0.6.0"));
-  const earlier = await startAgent(host, { servers: [host], token, program, options: agentOptions });
+test("the catalog lacks private variables, the output of a HEALTHCHECK and addresses that every host has", async () => {
+  await fabric.startAgent(host, ...agentOptions);
   const health = ["--health-cmd", "/bin/echo private-output", "--health-interval", "500ms"];
   container("routed", "-p", "8081:80", ...routed, "-e", "SERVICE_ROLE=private-role", ...health);
   container("labelled", "-p", "8082:80", ...web, "-e", "SERVICE_USER=private-user");
@@ -97,13 +92,8 @@ test("an upgrade from 0.6.0 withdraws variables, the output of a HEALTHCHECK and
     const all = ["routed", "web", "named", "local"].map((name) => get(`/v1/health/service/${name}`));
     return [...new Set(JSON.stringify(all).match(/(private|public)-\w+|127\.0\.0\.1/g))].toSorted();
   };
-  const leaks = ["127.0.0.1", "private-key", "private-output", "private-role", "private-user"];
-  await expect.poll(published).toEqual([...leaks, "public-region"]);
-
-  await earlier.stop();
-  await fabric.startAgent(host, ...agentOptions);
-  await expect.poll(published).toEqual(["public-region"]);
   await Promise.all([until("routed", [":8081"]), until("web", [":8082"]), until("named", [":8083"])]);
+  await expect.poll(published).toEqual(["public-region"]);
   expect(status().summary).toContain(
     "the SERVICE_ variables of named as metadata, which the label heddle.service",
   );

@@ -1,9 +1,9 @@
 /**
- * `heddle up` moves its store to etcd while clients use it. The data directory comes from release 0.5.0. The server and the
- * agent run in this process, because only its parts can ask for a move. The tests are steps, in order.
+ * `heddle up` moves its store to etcd while clients use it. The data directory comes from the previous release. The server
+ * and the agent run in this process, because only its parts can ask for a move. The tests are steps, in order.
  */
 import { Resolver } from "node:dns/promises";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -18,7 +18,7 @@ import { suiteDirectory } from "../fixtures/directory.ts";
 import { Background, ready, runAsync } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
+import { previous, programOf } from "../lab/releases.ts";
 
 interface Entry {
   readonly Session?: string;
@@ -33,7 +33,7 @@ const backup = join(directory, "complete.snap");
 const loopback = parseIp("127.0.0.1");
 const common = { datacenter: "dc1", insecure: false, acl: "allow", log: openLog("error", "up") } as const;
 const places = ["--run-dir", runDir, "--data-dir", dataDir];
-const earlier = programOf(earlierRelease("0.5.0"));
+const earlier = programOf(previous);
 
 /** Each lookup has a new resolver, because Node's shortens its timeout to 250 ms after a few quick answers. */
 function lookUpWeb(): Promise<string[]> {
@@ -203,17 +203,8 @@ test("a further server has the same data, and works with the first", async () =>
   }
 });
 
-test("a start with the same options uses etcd, and an earlier release refuses both the directory and etcd", async () => {
+test("a start with the same options uses etcd", async () => {
   await up?.stop();
-  const marker = readFileSync(file);
-  for (const command of [
-    ["up", "--no-docker"],
-    ["server", "--store", `etcd:${etcd.urls}`],
-  ]) {
-    const { status, stderr } = await runAsync([earlier, ...command, ...places]);
-    expect([status, stderr]).toEqual([1, expect.stringContaining("install a newer release")]);
-  }
-  expect(readFileSync(file)).toEqual(marker);
   const { moveStore } = await start();
   await moveStore({ spec: `etcd:${etcd.urls}` });
   expect(String(await api.kvGet("shop/colour"))).toBe("black");

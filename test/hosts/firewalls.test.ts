@@ -143,23 +143,6 @@ describe("a host with a firewall", () => {
     expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
   });
 
-  test("ufw: --fix narrows the rules of 0.7.0, and keeps those of the operator", () => {
-    trial = new Trial();
-    const { own } = trial;
-    enableUfw(own);
-    const former = ["in on heddle0", "out on hd+", "out on hd+ to any port 80"].map(
-      (rule) => `${rule} comment heddle`,
-    );
-    for (const rule of [...former, "out on hd+ to any port 443"])
-      own.run(`ufw route allow ${rule}`.split(" "));
-    expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
-    expect(own.run(["ufw", "show", "added"]).match(/(?<=route allow ).*/g)).toEqual([
-      "out on hd+ to any port 443",
-      "in on heddle0 out on hd+ comment 'heddle'",
-      "in on hd+ comment 'heddle'",
-    ]);
-  });
-
   test("nftables: the rules that doctor prints open a table of the host's own", async () => {
     trial = new Trial();
     const { own } = trial;

@@ -192,8 +192,7 @@ export class MixedFabric {
     const servers = this.servers.map((server) => this.host(server));
     // Each agent prefers another server, so that both have an agent.
     if (name === "h2") servers.reverse();
-    const wireguard = this.#machine(name).release.version === "0.1.0" ? [] : ["--wireguard-go"];
-    return { servers, token: this.#token, options: ["--no-docker", ...wireguard] };
+    return { servers, token: this.#token, options: ["--no-docker", "--wireguard-go"] };
   }
 
   async #connected(name: HostName): Promise<void> {

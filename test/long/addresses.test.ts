@@ -10,7 +10,6 @@ import { announcedTable } from "../../overlay/index.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
 
 const fabric = new MixedFabric(current, "etcd");
 const poll = { interval: 500, timeout: 60_000 };
@@ -120,13 +119,7 @@ test("a node says that its pool is full, until containers elsewhere have release
   await expect.poll(() => fabric.component("h2", "ipam")?.state, poll).toBe("ok");
 }, 120_000);
 
-test("an added pool works on running agents, also on one of release 0.3.0", async () => {
-  await fabric.install("h1", earlierRelease("0.3.0"));
-  expect(who("s2", web.addresses[0])).toMatchObject({
-    kind: "unobserved",
-    node: "h1",
-    reason: expect.stringContaining("earlier release"),
-  });
+test("an added pool works on running agents", async () => {
   fabric.heddle("s1", "network", "create", "grown", "--pool", "10.61.0.0/30", "--backend", "bgp");
   fabric.heddle("s1", "bgp", "peer", "add", "mesh", "--mesh");
   const file = join(fabric.host("s1").dataDir, "policies.json");
@@ -149,7 +142,6 @@ test("an added pool works on running agents, also on one of release 0.3.0", asyn
     await waitFor("the new container to reach the outside", () => pings(added, fabric.host("s1").address));
     expect(pings(added, db.addresses[0]), "isolation").toBe(false);
   }
-  expect(pools("grown")[1]?.unobserved).toEqual(["h1"]);
 }, 120_000);
 
 test("a node leaves only without containers or by force, and joins again at its next start", async () => {

@@ -1,11 +1,10 @@
-/** The commands for services and checks during an upgrade from 0.3.0 and a rollback, which does not record times. */
+/** The commands for services and checks during an upgrade from the previous release and a rollback. */
 import { afterAll, expect, test } from "vitest";
 import type { CheckShape } from "../../api/index.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
+import { previous } from "../lab/releases.ts";
 
-const earlier = earlierRelease("0.3.0");
-const fabric = new MixedFabric(earlier);
+const fabric = new MixedFabric(previous);
 afterAll(() => fabric.dispose());
 
 const put = (path: string, body = "") =>
@@ -16,10 +15,9 @@ function check(): CheckShape | undefined {
   return checks.find(({ id }) => id === "service:web");
 }
 
-test("a check of an earlier agent has a time while the server has this release", async () => {
+test("a check keeps the time of its last change through an upgrade and a rollback", async () => {
   await fabric.startServers();
   await Promise.all(fabric.agents.map((name) => fabric.start(name)));
-  await fabric.install("h1", current);
   put("service/register", JSON.stringify({ Name: "web", Check: { TTL: "1h" } }));
   put("check/warn/service:web?note=slow");
   await expect.poll(check).toMatchObject({ status: "warning", output: "slow" });
@@ -29,11 +27,10 @@ test("a check of an earlier agent has a time while the server has this release",
   put("check/fail/service:web");
   await expect.poll(check).toMatchObject({ status: "critical", changedAtMs: expect.any(Number) });
   const dated = check();
-  await fabric.install("h2", current);
+  for (const name of fabric.agents) await fabric.install(name, current);
   await fabric.install("s1", current);
   await expect.poll(check).toEqual(dated);
 
-  await fabric.install("s1", earlier, "--rollback", earlier.version);
-  await expect.poll(check).toMatchObject({ status: "critical" });
-  expect(check()).not.toHaveProperty("changedAtMs");
+  for (const name of ["h2", "s1"] as const) await fabric.install(name, previous);
+  await expect.poll(check).toEqual(dated);
 });

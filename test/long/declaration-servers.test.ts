@@ -1,11 +1,10 @@
-/** Sets with two servers on etcd: a server that is killed during an apply, and one of release 0.4.0. */
+/** Sets with two servers on etcd, one of which is killed during an apply. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import { current, type HostName, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
 
 const keyCount = 200;
 let fabric: MixedFabric;
@@ -17,7 +16,6 @@ beforeAll(async () => {
 });
 afterAll(() => fabric?.dispose());
 
-/** Runs this release's command, whichever release the host runs. */
 function heddle(name: HostName, ...args: readonly string[]) {
   return fabric.host(name).runAsync(heddleCommand(...args, "--run-dir", fabric.host(name).runDir));
 }
@@ -56,15 +54,13 @@ test("two applies at once end with one of the two files", async () => {
     .toMatchObject({ state: "ok", summary: "1 set as declared" });
 });
 
-test("a server of release 0.4.0 refuses sets, and the other server restores them", async () => {
-  await fabric.install("s1", earlierRelease("0.4.0"));
+test("a manual change at one server is undone, and the other server removes the set", async () => {
   const [declared] = values();
-  expect((await heddle("s1", "apply", declare("d"))).stderr).toContain(
-    "the server runs a release before 0.5.0",
-  );
   fabric.heddle("s1", "kv", "put", "app/0", "by hand");
-  await waitFor("the report", () => fabric.component("s2", "sets")?.summary.includes("restored key app/0"));
-  expect(new Set(values())).toEqual(new Set([declared]));
+  await waitFor("the report", () =>
+    fabric.servers.some((name) => fabric.component(name, "sets")?.summary.includes("restored key app/0")),
+  );
+  await expect.poll(() => new Set(values())).toEqual(new Set([declared]));
   expect(fabric.component("s1", "registry")?.state).toBe("ok");
   expect((await heddle("s2", "set", "rm", "app")).status).toBe(0);
   expect(values()).toEqual([]);

@@ -1,4 +1,4 @@
-/** `heddle flows` with real packets: on two hosts, and with two servers beside releases 0.3.0 and 0.4.0. */
+/** `heddle flows` with real packets: on two hosts, and with two servers. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -10,7 +10,6 @@ import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 const lab = (program: string) => [process.execPath, join(import.meta.dirname, "../lab", program)];
@@ -276,25 +275,5 @@ describe("with two servers", () => {
     });
     expect(fabric.logs()).not.toContain("callFailed");
     await fabric.start("h2");
-  });
-
-  test("release 0.4.0 reads the flows of this one, and a suggestion names its missing labels", async () => {
-    await fabric.install("h2", earlierRelease("0.4.0"));
-    for (const host of ["h1", "h2"] as const)
-      expect(flowsAt(host)).toMatchObject({ flows: [{ to: { container: "db-1" } }], unobserved: [] });
-    expect(fabric.tryHeddle("s1", "policy", "suggest", "--network", "shop")).toMatchObject({
-      status: 1,
-      stdout: expect.stringContaining("name: db"),
-      stderr: expect.stringMatching(/h2: labels are missing: .*upgrade the agent/),
-    });
-    await fabric.install("h2", current);
-  });
-
-  test("a node of release 0.3.0 is named as unobserved, and keeps no rule of this one", async () => {
-    await fabric.install("h1", earlierRelease("0.3.0"), "--rollback", "0.3.0");
-    expect(flowsAt("h2").unobserved).toEqual([
-      { node: "h1", reason: expect.stringContaining("upgrade the agent") },
-    ]);
-    await expect.poll(() => fabric.host("h1").run(["nft", "list", "ruleset"])).not.toContain("record");
   });
 });

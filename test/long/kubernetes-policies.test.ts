@@ -12,7 +12,6 @@ import type { Host } from "../lab/host.ts";
 import { ApiServer } from "../lab/kubernetes/api-server.ts";
 import { Lab } from "../lab/lab.ts";
 import { componentsOf } from "../lab/local-api.ts";
-import { rollbackRefusal, stepsOf } from "../lab/rollback-steps.ts";
 
 interface Sandbox {
   readonly container: Container;
@@ -270,26 +269,4 @@ test("an agent without --kubernetes leaves its pods open, and says so", async ()
       state: "degraded",
       summary: expect.stringContaining("does not enforce Kubernetes' NetworkPolicy for 1 pod"),
     });
-});
-
-test("a rollback names the policies of the cluster, and is accepted once they are deleted", async () => {
-  const refusal = () => rollbackRefusal(h1, "0.3.0");
-  const path = policies.replace("shop", "guests");
-  api.request("POST", path, { metadata: { name: "last" }, spec: { podSelector: {} } });
-  // kubectl would wait for the owner of the first test's finalizer.
-  api.tryKubectl(
-    "patch",
-    "networkpolicy",
-    "-n",
-    "shop",
-    "db",
-    "--type=merge",
-    "-p",
-    '{"metadata":{"finalizers":null}}',
-  );
-  await expect.poll(refusal, poll).toContain("`kubectl delete networkpolicy -n guests last` in cluster prod");
-  const refused = refusal();
-  for (const step of stepsOf(refused, "kubectl")) api.kubectl(...step);
-  for (const step of stepsOf(refused, "heddle")) fabric.ask(h1, ...step);
-  await expect.poll(refusal, poll).toBe("");
 });

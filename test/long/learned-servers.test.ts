@@ -7,7 +7,6 @@ import { type Background, ready, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi, componentsOf } from "../lab/local-api.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
 
 const etcd = "http://10.77.1.1:2379";
 const addresses = { s1: "10.77.1.10:8502", s2: "10.77.1.11:8502", s3: "[fd77:0:0:1::12]:8502" };
@@ -73,14 +72,9 @@ test("an agent learns the servers that are added, and stays at its own", async (
   expect(row("server")?.details).toMatchObject({ address: addresses.s1 });
 });
 
-test("a join line has all servers, and release 0.8.0 reads the line of --one-address", () => {
+test("a join line has all servers, or the address that the operator names", () => {
   const { join: line } = createToken(s2);
   expect(line.split("@")[1]).toBe(`${addresses.s2},${addresses.s1},fd77:0:0:1::12:8502`);
-  const refusal = (word: string) =>
-    h1.tryRun([programOf(earlierRelease("0.8.0")), "join", word, "--dry-run"]).stderr;
-  expect(refusal(line)).toContain("expected TOKEN@HOST:PORT");
-  // The command examines the machine after it has read the line.
-  expect(refusal(createToken(s2, "--one-address").join)).toContain("systemd does not run");
   expect(createToken(s2, "--address", "servers.example.org").join).toMatch(/@servers.example.org:8502$/);
 });
 
@@ -101,7 +95,7 @@ test("a server on 0.0.0.0 stays closed to a node with only IPv6, until the print
 });
 
 test("an agent drops a server that was forgotten, and the command and the status name a template that had no other", async () => {
-  const { id } = createToken(s3, "--ephemeral", "--one-address");
+  const { id } = createToken(s3, "--ephemeral", "--address", addresses.s3);
   await stop(s3);
   const { stderr } = await waitFor("the server to be forgotten", () => {
     const result = h1.tryRun(h1.heddle("server", "forget", addresses.s3));

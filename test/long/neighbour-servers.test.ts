@@ -17,11 +17,8 @@ import { changePublicAddress, DistantServers, publicly } from "../lab/distant-se
 import { hasRecordedVoters } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { componentOf, componentsOf } from "../lab/local-api.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
-import { rollbackRefusal } from "../lab/rollback-steps.ts";
 
 /** The last release whose servers publish no key, and keep their public address. */
-const withoutKeys = earlierRelease("0.8.0");
 
 let fabric: DistantServers;
 beforeEach(() => onTestFailed(() => void process.stderr.write(fabric.logs())));
@@ -162,7 +159,6 @@ describe("three servers at three providers, in one history", () => {
     s2 = fabric.lab.addHost("s2", sites.twin);
     s3 = fabric.lab.addHost("s3", sites.cloud);
     all = [s1, s2, s3];
-    fabric.programs.set(s3, programOf(withoutKeys));
     await fabric.start(s1, ...publicly(s1));
     for (const host of [s2, s3]) await fabric.start(host, ...fabric.through(s1), ...publicly(host));
   });
@@ -189,7 +185,6 @@ describe("three servers at three providers, in one history", () => {
     };
 
     await stopAndMove("203.0.113.40");
-    fabric.programs.delete(s3);
     await says("run `heddle recover addresses 203.0.113.40` on another server");
     const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
     expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });
@@ -201,12 +196,9 @@ describe("three servers at three providers, in one history", () => {
     open();
     await isBack();
 
-    // Release 0.8.0 would use the setting, and this machine has no agent that says so.
-    expect(rollbackRefusal(s3, withoutKeys.version)).toContain("set `public-address` to 203.0.113.41");
     await fabric.process(s3).stop();
     setting = publicly(s3);
     await isBack();
-    await expect.poll(() => rollbackRefusal(s3, withoutKeys.version), rarely).toBe("");
 
     const gateway = fabric.lab.gatewayOf(s3);
     // A packet from outside would otherwise revive its connection with the old address, and the members would still answer.

@@ -14,7 +14,6 @@ import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi } from "../lab/local-api.ts";
 import { openProduction } from "../lab/production-fabric.ts";
-import { previous, programOf } from "../lab/releases.ts";
 import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 vi.setConfig({ testTimeout: 400_000 });
@@ -177,13 +176,10 @@ test("three servers on etcd that all return to a snapshot cost no packet", async
   await reaches(app, { ...db, ipv4: fixed[1] ?? "" });
 });
 
-test("a node of the previous release is a witness, and keeps a fixed address that changed nodes", async () => {
+test("a witness keeps a fixed address that changed nodes", async () => {
   const cluster = await watched(TestCluster.open({ hosts: { h1: 1, h2: 2 }, pools }));
   const { fabric } = cluster;
   const [h1, h2] = cluster.hosts as [Host, Host];
-  await fabric.agent(h2).stop();
-  fabric.programOf = (host) => (host === h2 ? programOf(previous) : undefined);
-  await cluster.startAgent(h2);
   const app = await cluster.attach(h1);
   const earlier = await attachAt(cluster, h1, fixed);
   await fabric.agent(h1).stop();

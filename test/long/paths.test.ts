@@ -10,7 +10,6 @@ import type { PathsDetails } from "../../features/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
@@ -145,7 +144,7 @@ test("a narrow switch port is named with the size that passes, and the fix works
   for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1500"]);
 });
 
-test("a stopped agent, a drained node, a node that is down and an earlier release raise no alarm", async () => {
+test("a stopped agent, a drained node and a node that is down raise no alarm", async () => {
   const before = [h1, h2].flatMap(alarms);
   await cluster.fabric.agent(far).killHard();
   await cluster.http(h2, "PUT", "/v1/agent/maintenance?enable=true");
@@ -161,18 +160,6 @@ test("a stopped agent, a drained node, a node that is down and an earlier releas
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (the node is down)"));
   cluster.lab.cable(far, true);
   await cluster.http(h2, "PUT", "/v1/agent/maintenance?enable=false");
-  const [, ...agent] = far.heddle(
-    "agent",
-    "--node",
-    "far",
-    "--server",
-    `${h1.address}:8502`,
-    "--data-dir",
-    far.dataDir,
-  );
-  const earlier = far.start([programOf(earlierRelease("0.3.0")), ...agent]);
-  await names(h1, [], ({ summary }) => summary.includes("not observed: far (its release answers no probes)"));
-  await earlier.killHard();
   await cluster.startAgent(far);
   await allWork();
   expect([h1, h2].flatMap(alarms)).toEqual(before);

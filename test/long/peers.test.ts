@@ -2,7 +2,7 @@
  * The file of one peer lasts through the bad days of its gateway, and the status names each fault with a fix that works. The
  * network is encrypted, and the nodes use the fast path. The tests build on each other.
  */
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
@@ -11,7 +11,7 @@ import { allApplied } from "../lab/barrier.ts";
 import { wireguardLinkOf } from "../lab/cloud-fabric.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { askApi, componentOf } from "../lab/local-api.ts";
+import { askApi } from "../lab/local-api.ts";
 import {
   type Machine,
   PeerFabric,
@@ -21,9 +21,7 @@ import {
   reaches,
 } from "../lab/peer-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
 import { startResolved } from "../lab/root/services.ts";
-import { startAgent } from "../lab/start.ts";
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -243,30 +241,4 @@ test("a restore of the store costs no packet, and the peer can be removed afterw
   expect(fabric.list()).toMatchObject([{ name: "laptop", state: "connected" }]);
   expect(fabric.peer("rm", "laptop").status).toBe(0);
   expect(await reached(laptop.place, far.addresses)).toEqual([]);
-});
-
-test("a node of release 0.5.0 prevents new peers, and stays closed to the present ones", async () => {
-  expect(fabric.peer("add", "laptop", "--network", "demo").status).toBe(0);
-  const old = fabric.cluster.lab.addHost("old", 2);
-  const { token } = askApi<{ token: string }>(other, "tokens", {
-    prefer: "server",
-    body: { uses: 1, ttlMs: 600_000 },
-  });
-  const program = programOf(earlierRelease("0.5.0"));
-  await startAgent(old, { servers: [other], token, program, options: ["--no-docker"] });
-  await waitFor(
-    "the row",
-    () => componentOf(gateway, "peers")?.summary.includes("containers of old"),
-    90_000,
-  );
-  expect(fabric.peer("add", "late", "--network", "demo").stderr).toMatch(/node old .*lacks WireGuard peers/);
-
-  other.run(other.heddle("encryption", "off"));
-  const withPeers = gateway.heddle("down", "--rollback", "0.6.0", "--dry-run", "--data-dir", gateway.dataDir);
-  // The old node would fail `heddle wait`.
-  expect(await waitFor("the rollback to be accepted", () => gateway.run(withPeers))).not.toContain("umount");
-  const rollback = gateway.heddle("down", "--rollback", "0.5.0", "--data-dir", gateway.dataDir);
-  expect((await gateway.runAsync(rollback)).stderr).toContain("WireGuard peers");
-  expect((await gateway.runAsync([...rollback, "--force"])).stdout).toContain("umount");
-  expect(existsSync(join(gateway.runDir, "peers.netns"))).toBe(false);
 });

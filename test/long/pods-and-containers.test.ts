@@ -1,6 +1,6 @@
 /**
- * Policies between pods, containers and nodes, with a real API server and kube-proxy, beside an agent of
- * release 0.3.0. The tests build on each other.
+ * Policies between pods, containers and nodes, with a real API server and kube-proxy.
+ * The tests build on each other.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,8 +13,6 @@ import type { Host } from "../lab/host.ts";
 import { componentsOf } from "../lab/local-api.ts";
 import { type Attached, PodFabric, podPools } from "../lab/pod-fabric.ts";
 import { programs } from "../lab/programs.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
-import { startAgent } from "../lab/start.ts";
 
 const poll = { interval: 20, timeout: 60_000 };
 /** A probe that takes longer counts as refused, so each refusal is checked beside a probe that passes. */
@@ -40,7 +38,7 @@ const inside = (matchLabels: object, podSelector?: object) => ({
   podSelector,
 });
 const heddle = (...args: readonly string[]) => h1.tryRun(h1.heddle(...args));
-const rowsOf = (host: Host, command: readonly string[]) =>
+const _rowsOf = (host: Host, command: readonly string[]) =>
   (JSON.parse(host.tryRun(command).stdout) as ProcessStatus).components;
 const row = (host: Host, name: string) => componentsOf(host).find((each) => each.name === name);
 
@@ -116,25 +114,14 @@ test("pods are closed from their first packet until a server has copied the clus
   await isClosed(web, db, 80);
 });
 
-test("an agent of release 0.3.0 ignores the cluster's policies, and no status complains", async () => {
-  const earlier = (...args: readonly string[]) => [
-    programOf(earlierRelease("0.3.0")),
-    ...args,
-    "--run-dir",
-    h3.runDir,
-    "--json",
-  ];
-  const { token } = fabric.ask(h1, "token", "create") as { token: string };
-  const [program] = earlier();
-  const agent = await startAgent(h3, { servers: [h1], token, program, options: ["--no-docker"] });
-  const faults = (rows: ProcessStatus["components"]) => rows.filter(({ state }) => state !== "ok");
-  await expect.poll(() => faults(rowsOf(h3, earlier("status"))), { ...poll, ...commandPoll }).toEqual([]);
-  h3.run(earlier("cni", "install", "--bin-dir", h3.binDir, "--conf-dir", h3.confDir));
+test("a network's policy with a named port admits only the numbered ones, and the status does not complain", async () => {
+  await fabric.startAgent(h3, "--no-docker");
+  await pods.prepare(h3);
+  const faults = () => componentsOf(h3).filter(({ state }) => state !== "ok");
+  await expect.poll(faults, poll).toEqual([]);
   report = listening(await pods.attach(h3, "default", "app=report"));
   other = listening(await pods.attach(h3, "default", "app=db"));
   await opens(web, other, 80);
-  expect(row(h2, "releases")?.state).toBe("ok");
-  expect(h3.run(earlier("policy", "ls"))).toMatch(/"namespace": ?"prod:default"/);
 
   const named = {
     podSelector: app("db"),
@@ -155,13 +142,6 @@ test("an agent of release 0.3.0 ignores the cluster's policies, and no status co
   await closes(web, other);
   await opens(web, other, 80);
   heddle("policy", "rm", "named");
-  const toPods = { ingress: [{ from: [inside({ "heddle.io/cluster": "prod" })] }] };
-  expect(apply({ metadata, spec: toPods }).stderr).toContain(
-    "node h3 (0.3.0) lacks policies between pods and containers",
-  );
-  await agent.killHard();
-  await fabric.startAgent(h3, "--no-docker");
-  await pods.prepare(h3);
 });
 
 test("a policy in Kubernetes admits a container and a node to a pod, and the pod to a container", async () => {

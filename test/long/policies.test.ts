@@ -1,15 +1,12 @@
-/** Network policies beside release 0.2.0, and nodes as their peers with every backend and both families. */
+/** Nodes as the peers of network policies, with every backend and both families. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, onTestFailed, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
-import { labelSelector, peerGroup } from "../../policy/index.ts";
-import { peerGroupService } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { current, MixedFabric, type Release } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
+import { current, MixedFabric } from "../lab/mixed-fabric.ts";
 
 const nodes = { namespaceSelector: { matchLabels: { "heddle.io/nodes": "true" } } };
 const fromWeb = { podSelector: { matchLabels: { app: "web" } } };
@@ -18,8 +15,8 @@ let fabric: MixedFabric;
 afterEach(() => fabric.dispose());
 
 /** Starts a fabric with one network per backend, named after it. */
-async function start(release: Release, backends: readonly string[]): Promise<void> {
-  fabric = new MixedFabric(release);
+async function start(backends: readonly string[]): Promise<void> {
+  fabric = new MixedFabric(current);
   onTestFailed(() => void process.stderr.write(fabric.logs()));
   await fabric.startServers();
   for (const [i, backend] of backends.entries())
@@ -58,37 +55,9 @@ async function becomes(state: "open" | "closed", from: Container | Host, address
   );
 }
 
-test("a member that a client added under release 0.2.0 ends with the upgrade of either node or of the server", async () => {
-  const earlier = earlierRelease("0.2.0");
-  await start(earlier, ["vxlan"]);
-  const db = await fabric.attach("h2", "vxlan", "app=db");
-  const web = await fabric.attach("h1", "vxlan", "app=web");
-  const other = await fabric.attach("h1", "vxlan", "app=other");
-  await becomes("open", other.container, db.addresses);
-  admit(["vxlan"], { from: [fromWeb] });
-  await becomes("closed", other.container, db.addresses);
-  const endpoints = labelSelector([{ key: "app", operator: "In", values: ["web"] }]);
-  const Name = peerGroupService(peerGroup("vxlan", { kind: "endpoints", endpoints }).id);
-  for (const upgraded of ["h2", "h1", "s1"] as const) {
-    for (const Address of other.addresses) {
-      const body = JSON.stringify({ ID: Address, Name, Address });
-      fabric
-        .host("h1")
-        .run(["curl", "-sf", "-XPUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);
-    }
-    await becomes("open", other.container, db.addresses);
-    await fabric.install(upgraded, current);
-    await becomes("closed", other.container, db.addresses);
-    await becomes("open", web.container, db.addresses);
-    // Each upgrade must suffice by itself.
-    if (upgraded !== "s1") await fabric.install(upgraded, earlier, "--rollback", earlier.version);
-  }
-  expect(admit(["vxlan"], { from: [nodes] }).stderr).toMatch(/h1.* lack/);
-});
-
 test("a policy admits nodes, and trace says what it could not check, with every backend", async () => {
   const backends = ["auto", "direct", "vxlan", "bgp", "bridge", "wireguard"];
-  await start(current, backends);
+  await start(backends);
   const h1 = fabric.host("h1");
   for (const name of fabric.agents)
     fabric

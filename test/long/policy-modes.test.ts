@@ -1,4 +1,4 @@
-/** Policies in audit mode and with DNS names through real processes, and beside release 0.4.0. The tests build on each other. */
+/** Policies in audit mode and with DNS names through real processes, and beside the previous release. The tests build on each other. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
@@ -6,9 +6,8 @@ import type { Trace } from "../../api/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import { current, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
+import { previous } from "../lab/releases.ts";
 
-const earlier = earlierRelease("0.4.0");
 const selecting = (app: string) => ({ podSelector: { matchLabels: { app } } });
 const closed = selecting("db");
 const byName = {
@@ -17,7 +16,7 @@ const byName = {
   egress: [{ to: [{ domainNames: ["example.org"] }] }],
 };
 
-const fabric = new MixedFabric(earlier);
+const fabric = new MixedFabric(previous);
 /** Containers of the network `vxlan` on h2. */
 let web: Workload;
 let other: Workload;
@@ -57,26 +56,14 @@ async function becomes(state: "open" | "closed", from: Workload, to: Workload): 
   );
 }
 
-test("both features wait for the last upgrade", async () => {
-  const refusals = () => [
-    apply("vxlan", "db", closed, "--audit").stderr,
-    apply("vxlan", "web", byName).stderr,
-  ];
-  await fabric.install("h1", current);
-  expect(refusals()).toEqual([
-    expect.stringContaining("the server lacks audit mode"),
-    expect.stringContaining("DNS names"),
-  ]);
+test("the previous release enforces the policies that a server of this one stores", async () => {
   await fabric.install("s1", current);
-  expect(refusals()).toEqual([
-    expect.stringContaining("node h2 (0.4.0) lacks policies in audit mode"),
-    expect.stringContaining("node h2 (0.4.0) lacks policies with DNS names"),
-  ]);
-  expect(fabric.heddle("h1", "policy", "ls", "--json").trim()).toBe("[]");
-
-  await fabric.install("h2", current);
-  expect(refusals()).toEqual(["", ""]);
+  await fabric.install("h1", current);
+  expect(apply("vxlan", "db", closed, "--audit")).toMatchObject({ status: 0, stderr: "" });
+  expect(apply("vxlan", "web", byName)).toMatchObject({ status: 0, stderr: "" });
   await becomes("closed", web, other);
+  await becomes("open", other, db);
+  await fabric.install("h2", current);
 });
 
 test("a policy in audit mode reports what it refuses once it is enforced, also in a layer-2 network", async () => {
@@ -105,18 +92,15 @@ test("a policy in audit mode reports what it refuses once it is enforced, also i
   await becomes("open", from, to);
 });
 
-test("a forced rollback neither enforces an audit nor opens a name", async () => {
+test("a rollback neither enforces an audit nor opens a name or a named port", async () => {
+  const guarded = await fabric.attach("h2", "vxlan", "app=guarded");
+  apply("vxlan", "named", { ...selecting("guarded"), ingress: [{ ports: [{ port: "api" }] }] });
   const listed = fabric.heddle("h1", "policy", "ls", "--json");
-  await expect(fabric.down("h2", "--rollback", earlier.version)).rejects.toThrow("lacks policies");
-  for (const name of ["h2", "s1"] as const)
-    await fabric.install(name, earlier, "--rollback", earlier.version, "--force");
-  await waitFor("the earlier agent's rules", () =>
-    fabric.component("h2", "policies")?.summary.includes("ingress of 0 endpoints and egress of 1"),
-  );
+  for (const name of ["h2", "h1", "s1"] as const) await fabric.install(name, previous);
+  await allApplied(fabric.host("h1"));
+  expect(fabric.heddle("h1", "policy", "ls", "--json")).toBe(listed);
   expect(fabric.component("h2", "policies")?.state).toBe("ok");
   await becomes("open", other, db);
   await becomes("closed", web, other);
-
-  await fabric.install("s1", current);
-  expect(fabric.heddle("h1", "policy", "ls", "--json")).toBe(listed);
+  await becomes("closed", other, guarded);
 });

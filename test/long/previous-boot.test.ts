@@ -43,7 +43,12 @@ async function cutPower(): Promise<void> {
 beforeAll(async () => {
   writeFileSync(bootIdFile, `${randomUUID()}\n`);
   run(["mount", "--bind", bootIdFile, "/proc/sys/kernel/random/boot_id"]);
-  cluster = await TestCluster.openWith({ hosts: { s1: 1, h1: 1 } }, (host) => new Fabric(host));
+  cluster = await TestCluster.openWith({ hosts: { s1: 1, h1: 1 } }, (host) => {
+    const fabric = new Fabric(host);
+    // Only a fabric that the previous release has created accepts its agents.
+    fabric.programOf = (each) => (each === host ? programOf(previous) : undefined);
+    return fabric;
+  });
   h1 = cluster.host("h1");
   db = h1.addContainer("db");
 });
@@ -52,8 +57,8 @@ afterAll(() => cluster?.dispose());
 
 test("the previous release reads the endpoints of this one", async () => {
   await attach("first");
-  const rollback = h1.heddle("down", "--data-dir", h1.dataDir, "--rollback", previous.version);
-  expect(await h1.runAsync(rollback)).toMatchObject({ status: 0 });
+  const down = h1.heddle("down", "--data-dir", h1.dataDir);
+  expect(await h1.runAsync(down)).toMatchObject({ status: 0 });
   await cluster.fabric.agent(h1).ended;
   await startAgent(programOf(previous));
   await cluster.cni(h1).check({ containerId: "first", netns: db.netns, capabilityArgs: { portMappings } });

@@ -1,6 +1,6 @@
 /**
  * The same published ports on a bridge of a real Docker Engine and in a network of Heddle, as another machine and the host
- * itself reach them, by both families and by TCP and UDP. Release 0.7.0 starts the containers.
+ * itself reach them, by both families and by TCP and UDP. The previous release starts the containers.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,8 @@ import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { askApi, componentOf } from "../lab/local-api.ts";
-import { earlierRelease, programOf } from "../lab/releases.ts";
+import { previous, programOf } from "../lab/releases.ts";
 
-/** The last release that ignored bridge options and the families of wildcards. */
-const wide = earlierRelease("0.7.0");
 const ipv4 = "10.77.1.10";
 const ipv6 = "fd77:0:0:1::10";
 const bridge = "com.docker.network.bridge";
@@ -44,10 +42,7 @@ let neighbour: Host;
 let engine: Engine;
 let agent: Background | undefined;
 
-async function startHeddle(
-  program: readonly string[],
-  docker = ["--docker", engine.socketPath],
-): Promise<void> {
+async function startHeddle(program: readonly string[]): Promise<void> {
   await agent?.stop();
   const folders = [
     "--data-dir",
@@ -57,7 +52,7 @@ async function startHeddle(
     "--docker-plugin-dir",
     engine.pluginDir,
   ];
-  agent = host.start([...program, "up", ...folders, ...docker, "--json"]);
+  agent = host.start([...program, "up", ...folders, "--docker", engine.socketPath, "--json"]);
   await ready(agent);
   // The first request loads the API, which on a busy machine takes longer than a call of Docker may.
   askApi(host, "networks");
@@ -109,8 +104,8 @@ beforeAll(async () => {
   engine = new Engine(host);
   await engine.start();
   engine.loadImage();
-  await startHeddle([programOf(wide)]);
-  // Created in advance, because 0.7.0 allows itself only 1.7 s for that within a call of Docker.
+  await startHeddle([programOf(previous)]);
+  // Created in advance, because the tests name them.
   for (const cidrs of [["10.53.0.0/16", "fd53::/64"], ["10.54.0.0/16", "fd54::/64"], ["10.60.0.0/16"]]) {
     const pools = cidrs.map((cidr) => ({ cidr }));
     askApi(host, "networks", { body: { name: `net${cidrs[0]?.split(".")[1]}`, pools } });
@@ -133,8 +128,7 @@ beforeAll(async () => {
       await serveIn(name);
     }
   }
-  engine.docker(...createNetwork, "--subnet", "10.60.0.0/16", "-o", `${bridge}.enable_icc=false`, "plain");
-  engine.docker(...runArguments("unserved", "plain", "[::]:8100"));
+  engine.docker(...createNetwork, "--subnet", "10.60.0.0/16", "plain");
 }, 180_000);
 
 afterAll(async () => {
@@ -143,22 +137,9 @@ afterAll(async () => {
   await lab?.dispose();
 });
 
-test("0.7.0 opens ports that Docker's bridge keeps closed", async () => {
+test("running containers have the ports of Docker's bridge, before and after the upgrade", async () => {
   await expect.poll(() => reached("docker"), polling).toEqual(reference);
-  const beyond = [`tcp ${ipv6} 2`, `udp ${ipv4} 3`, `tcp ${ipv4} 8`];
-  await expect.poll(() => reached("heddle"), polling).toEqual(expect.arrayContaining(beyond));
-  await expect.poll(loopbackFromOutside, polling).toContain("tcp 127.0.0.1 8004");
-});
-
-test("an upgraded agent that cannot ask the engine names the networks of 0.7.0", async () => {
-  await startHeddle(heddleCommand(), ["--no-docker"]);
-  expect(row("docker-driver")).toMatchObject({
-    state: "degraded",
-    summary: expect.stringContaining("--docker SOCKET"),
-  });
-});
-
-test("the upgrade narrows the ports of running containers to those of Docker's bridge", async () => {
+  await expect.poll(() => reached("heddle"), polling).toEqual(reference);
   await startHeddle(heddleCommand());
   await expect.poll(() => reached("heddle"), polling).toEqual(reference);
   expect(row("docker differences")?.summary).toMatch(/0\.0\.0\.0:8002:80/);
@@ -168,15 +149,9 @@ test("a neighbour that routes 127.0.0.1 to the host reaches no port there", asyn
   expect(await loopbackFromOutside()).toEqual([]);
 });
 
-test("the status names what the upgrade cannot repair, until it is recreated", async () => {
-  expect(row("docker-driver")).toMatchObject({
-    state: "degraded",
-    summary: expect.stringContaining('enable_icc="false"'),
-  });
-  expect(row("docker differences")?.summary).toContain("will not start again: unserved;");
-  engine.docker("rm", "-f", "unserved");
-  engine.docker(...runArguments("unserved", "heddle-dual", "[::]:8100"));
-  await serveIn("unserved");
+test("a port on IPv6 alone is served, and a bridge option that Heddle cannot follow is refused", async () => {
+  engine.docker(...runArguments("six", "heddle-dual", "[::]:8100"));
+  await serveIn("six");
   await expect.poll(() => answered(neighbour, [ipv6], [8100]), polling).toHaveLength(2);
   await expect.poll(() => row("docker differences")?.state, polling).toBe("ok");
   engine.docker("network", "rm", "plain");
@@ -303,16 +278,7 @@ test("the engine's default address for bridges applies to new networks, also to 
     );
 });
 
-test("after a rollback the ports stay narrow, and the next upgrade repairs those that 0.7.0 published again", async () => {
-  const { status, stderr } = await host.runAsync(
-    host.heddle("down", "--data-dir", host.dataDir, "--rollback", wide.version),
-  );
-  expect(status, stderr).toBe(0);
-  await startHeddle([programOf(wide)]);
-  await expect.poll(() => reached("heddle"), polling).toEqual(reference);
-  engine.docker("restart", "-t0", "heddle-local");
-  await serveIn("heddle-local");
-  await expect.poll(() => reached("heddle"), polling).toContain(`tcp ${ipv4} 8`);
-  await startHeddle(heddleCommand());
+test("a rollback keeps the ports", async () => {
+  await startHeddle([programOf(previous)]);
   await expect.poll(() => reached("heddle"), polling).toEqual(reference);
 });

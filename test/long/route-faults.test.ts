@@ -211,13 +211,13 @@ test("another machine with the name of a gateway is none", { timeout: 120_000 },
   expect(routesRow(far)?.problems?.map(({ code }) => code)).toEqual(["route-without-spare"]);
 });
 
-test("a rollback right after the removal of the last route leaves none of its tables", {
+test("a purge right after the removal of the last route leaves none of its tables", {
   timeout: 60_000,
 }, async () => {
   const entries = () => far.snapshot().filter((line) => /(lookup|table) 747[2-5]/.test(line));
   await site.cluster.fabric.agent(far).killHard();
   near.run(near.heddle("route", "rm", lan.range4));
   expect(entries()).not.toEqual([]);
-  far.run(far.heddle("down", "--rollback", "0.9.0", "--force", "--data-dir", far.dataDir));
+  far.run(far.heddle("down", "--purge", "--data-dir", far.dataDir));
   expect(entries()).toEqual([]);
 });

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { taskImage } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
-import { rollbackRefusal } from "../lab/rollback-steps.ts";
 import { SwarmFabric, webClient, webServer } from "../lab/swarm-fabric.ts";
 
 const lab = new SwarmFabric(3, ["--dns=169.254.1.1", "--dns-search=."], compiledDocker);
@@ -279,19 +278,17 @@ test("the purge of a worker removes the plugin, and Swarm moves its tasks", asyn
   await servedOnlyBy(h2);
 });
 
-test("--no-swarm is refused while services use the network, and a rollback until nothing is left in the Swarm", async () => {
+test("--no-swarm is refused while services use the network, and afterwards leaves nothing in the Swarm", async () => {
   const turnOff = (name: string) => heddle("network", "update", name, "--no-swarm");
   expect(turnOff("shop").stderr).toContain("Swarm's services use it (client, other");
   docker("service", "rm", "client", "other");
   update("--network-rm=shop", "web");
   lab.run(h2, "shop", "last");
   for (const name of ["shop", "physics"]) expect(turnOff(name).status).toBe(0);
-  expect(rollbackRefusal(h2, "0.9.0")).toContain("still has their plugin");
   lab.docker(h2, "rm", "-f", "last");
   for (const host of [h1, h2]) {
     await expect.poll(() => ownParts(host)).toEqual(["shop heddle"]);
     await expect.poll(() => lab.problems(host)).toEqual([]);
     await lab.nothingLeft(host);
-    expect(rollbackRefusal(host, "0.9.0")).toBe("");
   }
 });

@@ -1,20 +1,18 @@
-/** The ports with which the outside sees a container, while its node changes between release 0.8.0 and this one. */
+/** The ports with which the outside sees a container, while its node changes between the previous release and this one. */
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
+import { previous } from "../lab/releases.ts";
 import { servers, startOutside } from "./outside.ts";
 
-/** The last release that gives UDP random ports. */
-const randomPorts = earlierRelease("0.8.0");
 const destinations = [...servers[4].slice(0, 2), ...servers[6].slice(0, 2)];
 let fabric: MixedFabric;
 let container: Container;
 
 beforeAll(async () => {
-  fabric = new MixedFabric(randomPorts);
+  fabric = new MixedFabric(previous);
   await Promise.all([startOutside(fabric.lab), fabric.startServers()]);
   fabric.heddle("s1", "network", "create", "shop", "--pool", "10.50.0.0/16", "fd50::/64");
   await Promise.all(fabric.agents.map((name) => fabric.start(name)));
@@ -34,20 +32,17 @@ function sendFrom(port: number): () => Promise<number[]> {
   };
 }
 
-test("UDP keeps its port after an upgrade, and neither the upgrade nor a rollback changes the port of a flow", async () => {
+test("UDP keeps its port, and neither an upgrade nor a rollback changes the port of a flow", async () => {
   const earlier = sendFrom(41_641);
-  const random = await earlier();
-  expect(random.length).toBeGreaterThan(1);
+  expect(await earlier()).toEqual([41_641]);
 
+  await fabric.install("s1", current);
   await fabric.install("h1", current);
   const later = sendFrom(41_642);
-  expect(await later()).toEqual([41_642]);
-  expect(await earlier()).toEqual(random);
+  expect([await earlier(), await later()]).toEqual([[41_641], [41_642]]);
 
-  await fabric.install("h1", randomPorts);
-  expect((await sendFrom(41_643)()).length).toBeGreaterThan(1);
-  expect(await later()).toEqual([41_642]);
-  expect(await earlier()).toEqual(random);
+  await fabric.install("h1", previous);
+  expect([await earlier(), await later()]).toEqual([[41_641], [41_642]]);
   await fabric.install("h1", current);
 });
 

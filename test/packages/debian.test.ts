@@ -320,7 +320,7 @@ test("a restart of the wrong unit is refused, and the node stays in its fabric",
   expect(debian.run(["journalctl", "--unit=heddle", "--lines=20"])).toContain("use the unit heddle-agent");
 });
 
-/** Installs a package that has only the conffile of the releases before 0.6.0. */
+/** Installs a package that has only the conffile and no other file. */
 const earlierPackage = `
   mkdir -p /tmp/earlier/DEBIAN /tmp/earlier/etc/heddle && cd /tmp/earlier
   echo "# earlier" >etc/heddle/heddle.yaml

@@ -5,16 +5,11 @@ import { errorCodes } from "../../base/errors/index.ts";
 import { problemCodes } from "../../base/problems/index.ts";
 import { productFiles } from "./source-files.ts";
 
-/** Nodes of earlier releases still report these. */
-const ofEarlierReleases = ["host-rate-limits"];
-
-test("every code of a problem is used in the product, except those of earlier releases", () => {
+test("every code of a problem is used in the product", () => {
   // That table has every code.
   const ofTenants = "features/tenants/server/problem-table.ts";
   const files = productFiles().filter(({ path }) => path !== ofTenants && !path.startsWith("base/problems/"));
-  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual(
-    ofEarlierReleases,
-  );
+  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual([]);
 });
 
 describe("error codes", () => {

@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { createProgram } from "../../cli/program.ts";
 import manifest from "../../package.json" with { type: "json" };
 import { longBesideShort, spreadAmong } from "../file-order.ts";
 import { previous } from "../lab/releases.ts";
@@ -73,11 +72,9 @@ test("test/landing-share names a share", () => {
   expect(shares).toContain(tiersNamed("share")[0]);
 });
 
-test("the previous release is the changelog's latest before this version, and a node can return to it", () => {
+test("the previous release is the changelog's latest before this version", () => {
   const dated = readFileSync(join(projectRoot, "CHANGELOG.md"), "utf8").match(
     /(?<=^## \[)[\d.]+(?=\] - \d)/gm,
   );
   expect(dated?.find((version) => version !== manifest.version)).toBe(previous.version);
-  const down = createProgram().commands.find((command) => command.name() === "down");
-  expect(down?.options.find(({ long }) => long === "--rollback")?.argChoices).toContain(previous.version);
 });

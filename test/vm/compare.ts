@@ -3,7 +3,7 @@ import { compareSeeds, type Plan } from "../compare/seeds.ts";
 import { run } from "../lab/command.ts";
 import { kernelHasTcx } from "../lab/fast-path.ts";
 
-/** Release 0.9.0 loses VLAN tags on the first host. The others have VLANs and bonds that the cache must serve. */
+/** On the first host, the cache must not lose VLAN tags. The others have VLANs and bonds that the cache must serve. */
 const fixed: Plan = { seeds: [67, 2, 10], flags: ["--vm"] };
 const [argument] = process.argv.slice(2);
 

@@ -24,9 +24,8 @@ export function page(): string {
       "- Time in which no server runs does not count.",
       `- The elected server saves the running time after ${formatDuration(runningSaveMinMs)}, and then at growing intervals of up to ${formatDuration(runningSaveMaxMs)}. A restart loses the time since the last of these writes.`,
       "- The count is up to 3% too low, and most deletions are checked once per hour.",
-      "- Records begin to age again after the restore of a backup, in another store, and with the upgrade to 0.8.0. A node's key from an old backup is therefore accepted again for that time, unless you revoke the node.",
+      "- Records begin to age again after the restore of a backup, and in another store. A node's key from an old backup is therefore accepted again for that time, unless you revoke the node.",
     ].join("\n"),
-    "A token keeps the expiry that the server's clock gave it. Replace a token that was created while that clock was wrong. " +
-      "Servers of release 0.7.0 and earlier still delete by the wall clock alone.",
+    "A token keeps the expiry that the server's clock gave it. Replace a token that was created while that clock was wrong.",
   ]);
 }

@@ -127,10 +127,8 @@ function changeWords(change: LinkChange, name: (ref: LinkRef) => string): Words 
     change.alias !== undefined && `alias ${JSON.stringify(change.alias)}`,
     change.up !== undefined && (change.up ? "up" : "down"),
     change.local !== undefined && `type vxlan local ${change.local}`,
-    (change.hairpin ?? change.suppressesNeighbours) !== undefined && "type bridge_slave",
+    change.hairpin !== undefined && "type bridge_slave",
     change.hairpin !== undefined && `hairpin ${change.hairpin ? "on" : "off"}`,
-    change.suppressesNeighbours !== undefined &&
-      `neigh_suppress ${change.suppressesNeighbours ? "on" : "off"}`,
   ];
 }
 

@@ -39,8 +39,6 @@ export interface Link {
   /** Index of the bridge this link is a port of. */
   readonly masterIndex?: number;
   /** See `LinkChange`; absent when false. */
-  readonly suppressesNeighbours?: true;
-  /** See `LinkChange`; absent when false. */
   readonly hairpin?: true;
   /** IFLA_IFALIAS; the ownership mark of links, `heddle:…`. */
   readonly alias?: string;

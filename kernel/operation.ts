@@ -57,11 +57,6 @@ export interface LinkChange {
   readonly masterIndex?: LinkRef;
   readonly alias?: string;
   readonly netns?: NetnsPath;
-  /**
-   * A port of a bridge gets no ARP and ND requests that the bridge itself answers, nor announcements of addresses
-   * (neigh_suppress in bridge(8)).
-   */
-  readonly suppressesNeighbours?: boolean;
   /** A frame may leave a bridge by the port on which it arrived (hairpin in bridge(8)). */
   readonly hairpin?: boolean;
   /** Local address of a VXLAN device, whose entries stay. Refused (EOPNOTSUPP) for another address family. */

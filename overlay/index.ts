@@ -84,7 +84,6 @@ export {
   type RemoteRelease,
 } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/host-state.ts";
-export type { UnmarkedForwarding } from "./host/unmarked-forwarding.ts";
 export {
   type ContainerFindings,
   type ContainerWatch,

@@ -143,7 +143,7 @@ async function openHost(host: number): Promise<void> {
     networks,
     remotes: hostNumbers.filter((other) => other !== host).map(remoteOf),
     endpoints: [],
-    // An earlier release accepted this port. It must not take the frames between the hosts.
+    // A journal may have this port. It must not take the frames between the hosts.
     published: [{ protocol: "udp", hostPort: 4789, ip: parseIp(`10.2.${host}.1`), port: 80 }],
   };
   reconciler.setDesired(desired);

@@ -119,14 +119,21 @@ describe("storedPolicy()", () => {
     expect(readStoredPolicy(stored(policy))).toEqual(policy);
   });
 
-  test("gives earlier releases the other peers, and no rule that lost all of them", () => {
-    expect(stored(read("labels: {}", spec)).spec).toEqual({
-      policyTypes: ["Ingress", "Egress"],
-      egress: [{ to: [{ podSelector: {} }] }],
-    });
+  test("leaves a policy without annotations as it is", () => {
+    expect(stored(read("labels: {}", spec))).toEqual(read("labels: {}", spec));
   });
 
-  test("gives them a policy in audit mode for a network that cannot exist", () => {
-    expect(stored(read("annotations: {heddle.io/mode: audit}")).metadata.namespace).toBe("audit~default");
+  test("reads the real policy from a record whose namespace and specification are substitutes", () => {
+    const policy = read("annotations: {heddle.io/mode: audit}", spec);
+    const real = { metadata: policy.metadata, spec: policy.spec };
+    const annotations = { "heddle.io/policy": real, "heddle.io/spec": {} };
+    const metadata = { name: policy.metadata.name, namespace: "audit~default", annotations };
+    expect(readStoredPolicy({ ...policy, metadata, spec: {} })).toEqual(policy);
+  });
+
+  test("reads named ports from a record whose specification lacks them", () => {
+    const policy = read("labels: {}", "{egress: [{ports: [{port: dns}]}]}");
+    const metadata = { ...policy.metadata, annotations: { "heddle.io/spec": policy.spec } };
+    expect(readStoredPolicy({ ...policy, metadata, spec: { egress: [] } })).toEqual(policy);
   });
 });

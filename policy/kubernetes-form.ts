@@ -129,7 +129,7 @@ const source = peer.refine(({ domainNames }) => !domainNames, {
   path: ["domainNames"],
 });
 const ingressRule = z.strictObject({ from: z.array(source).optional(), ports: z.array(port).optional() });
-export const egressRules = z.array(
+const egressRules = z.array(
   z.strictObject({ to: z.array(peer).optional(), ports: z.array(port).optional() }),
 );
 
@@ -153,7 +153,7 @@ export const policyKind = "NetworkPolicy";
 export const policyBytesMax = 64 * 1024;
 
 /** `CLUSTER:NAMESPACE`, each a DNS label. */
-export const scopeCharsMax = 127;
+const scopeCharsMax = 127;
 
 /** The status, and the other fields of Kubernetes' ObjectMeta; they have no effect here. */
 const ignored = z.unknown().optional();

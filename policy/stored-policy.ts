@@ -5,16 +5,8 @@
 import * as z from "zod";
 import { checkBounded } from "../base/files/index.ts";
 import { type Annotations, effectiveAnnotations, isOwnAnnotation, modeAnnotation } from "./annotations.ts";
-import {
-  egressRules,
-  type KubernetesPolicy,
-  policyApiVersion,
-  policyKind,
-  policyShape,
-  scopeCharsMax,
-} from "./kubernetes-form.ts";
+import { type KubernetesPolicy, policyApiVersion, policyKind, policyShape } from "./kubernetes-form.ts";
 import { parseScope } from "./pod.ts";
-import { defaultPolicyNetwork, egressRulesOf, policyOf } from "./policy-of.ts";
 import { withoutNulls } from "./written-values.ts";
 
 type Spec = KubernetesPolicy["spec"];
@@ -45,9 +37,9 @@ export interface ReadSpec {
   readonly ignored?: string;
 }
 
-/** Holds the specification for release 0.4.0. */
+/** Holds the real specification in a record of an earlier release, whose `spec` is a substitute. */
 const specAnnotation = "heddle.io/spec";
-/** Holds the real metadata and specification of a policy that release 0.4.0 would misread. */
+/** Holds the real metadata, and in a record of an earlier release also the real specification. */
 const policyAnnotation = "heddle.io/policy";
 const problemCharsMax = 200;
 const specShape = policyShape.shape.spec;
@@ -56,72 +48,11 @@ interface StoredRecord {
   readonly metadata?: { readonly annotations?: Readonly<Record<string, unknown>> | null } | null;
 }
 
-/**
- * Returns the record to store. Earlier releases read its `spec`, which never allows more than the policy does, and ignore
- * the annotations that hold the rest:
- *
- * - Release 0.3.0 would skip a policy with a named port. It gets one without them, which means the same for containers.
- * - Release 0.4.0 would close everything for a peer by name. It gets the other peers.
- * - Both would enforce a policy in audit mode. They get one for a network that cannot exist.
- */
+/** Returns the record to store. Readers ignore all annotations of a record but the two above, so a policy's own are nested. */
 export function storedPolicy(policy: ListedPolicy): object {
-  const { metadata, spec, origin } = policy;
-  const { name, namespace = defaultPolicyNetwork } = metadata;
-  const isNew = metadata.annotations !== undefined || spec.egress?.some(({ to = [] }) => to.some(isByName));
-  const real = isNew && { [policyAnnotation]: { metadata, spec } };
-  if (metadata.annotations?.[modeAnnotation] === "audit") {
-    // With its own annotation, release 0.4.0 drops ours, so its snapshot has no record under the key of another.
-    const annotations = { ...real, [specAnnotation]: {} };
-    const nowhere = `audit~${namespace}`.slice(0, scopeCharsMax);
-    return { ...policy, metadata: { name, namespace: nowhere, annotations }, spec: {} };
-  }
-  const unnamed = isNew ? withoutNames(policy) : spec;
-  const { ingress = [], egress = [] } = unnamed;
-  // Release 0.3.0 never reads a policy with an origin.
-  if (origin || [...ingress, ...egress].every(({ ports = [] }) => ports.every(isNumbered)))
-    return real ? { ...policy, metadata: { ...metadata, annotations: real }, spec: unnamed } : policy;
-  return {
-    ...policy,
-    metadata: { ...metadata, annotations: { ...real, [specAnnotation]: unnamed } },
-    spec: {
-      ...unnamed,
-      policyTypes: policyTypesOf(policy),
-      ingress: keeping(ingress, "ports", isNumbered),
-      egress: keeping(egress, "ports", isNumbered),
-    },
-  };
-}
-
-function withoutNames(policy: KubernetesPolicy): Spec {
-  // Parsing orders the fields, so that equal rules are stored as equal text.
-  const egress = keeping(egressRules.parse(egressRulesOf(policy)), "to", (peer) => !isByName(peer));
-  return { ...policy.spec, policyTypes: policyTypesOf(policy), egress };
-}
-
-/** Drops a rule that loses all its items, because an empty list would allow everything. */
-function keeping<
-  Field extends string,
-  Rule extends { readonly [key in Field]?: readonly object[] | undefined },
->(rules: readonly Rule[], field: Field, isKept: (item: object) => boolean): Rule[] {
-  return rules.flatMap((rule) => {
-    if (!rule[field]?.length) return [rule];
-    const kept = rule[field].filter(isKept);
-    return kept.length > 0 ? [{ ...rule, [field]: kept }] : [];
-  });
-}
-
-/** The default depends on the rules, so a specification with fewer rules must state them. */
-function policyTypesOf(policy: KubernetesPolicy): NonNullable<Spec["policyTypes"]> {
-  const { ingress, egress } = policyOf(policy);
-  return [...(ingress ? ["Ingress" as const] : []), ...(egress ? ["Egress" as const] : [])];
-}
-
-function isNumbered({ port }: { readonly port?: unknown }): boolean {
-  return typeof port !== "string";
-}
-
-function isByName({ domainNames }: { readonly domainNames?: unknown }): boolean {
-  return domainNames !== undefined;
+  const { metadata } = policy;
+  if (!metadata.annotations) return policy;
+  return { ...policy, metadata: { ...metadata, annotations: { [policyAnnotation]: { metadata } } } };
 }
 
 /** Undefined for a damaged record, and for one of a later release with fields that this one does not know. */

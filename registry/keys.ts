@@ -27,7 +27,7 @@ export const queriesPrefix = "queries/";
 export const queryNamesPrefix = "query-names/";
 /** The key of a policy contains its network and its name. */
 export const networkPoliciesPrefix = "network-policies/";
-/** Copies of Kubernetes' policies. Release 0.3.0 does not read this prefix, so it cannot take a namespace for a network. */
+/** Copies of Kubernetes' policies. */
 export const clusterPoliciesPrefix = "cluster-policies/";
 /** The sets of `heddle apply`. The registry does not load them, but snapshots contain the declared ones. */
 export const setsPrefix = "sets/";

@@ -59,7 +59,7 @@ export interface NodeRecord {
   readonly fabric?: FabricIdentity;
 }
 
-/** Placeholder for a node without an address, because earlier releases only read records that have one. */
+/** Placeholder for a node without an address. The previous release reads only records that have one. */
 export const unknownAddress = "0.0.0.0";
 
 /** Returns the node's address for clients, which may be a host name; "" if it has none. */

@@ -1,6 +1,6 @@
 /** Tests the policies beside `builtin/tenant`: those that restrict, those that share, and those that ask for too much. */
 import { expect, test } from "vitest";
-import { narrowedTokens, Rights, tenantTokenProblems } from "../../registry/index.ts";
+import { narrowedTokens, tenantTokenProblems } from "../../registry/index.ts";
 import { tenantFabric } from "../../test/fixtures/tenant-fabric.ts";
 
 const ofPhysics = { TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } };
@@ -177,27 +177,6 @@ test("a token with `operator = read` plans a set", async () => {
   const { SecretID } = await narrowed(`operator = "read"\n${rule("key_prefix", "physics/", "read")}`);
   const declaration = { set: "physics-a", keys: { "physics/a": "1" }, policies: [closed] };
   expect((await ask(SecretID, "POST", "/v1/heddle/plan", { declaration })).steps).toHaveLength(2);
-});
-
-test.each([
-  rule("service_prefix", "physics-", "read"),
-  rule("service_prefix", "", "deny"),
-  rule("key_prefix", "", "deny"),
-  rule("node", "n1", "deny"),
-  'operator = "deny"',
-])("an agent of 0.9.0 grants no more than a current one with %s", async (rules) => {
-  const { ask, narrowed } = await open();
-  const spec = await ask((await narrowed(rules)).SecretID, "GET", "/v1/heddle/acl/rights");
-  const current = new Rights(spec);
-  const earlier = new Rights({ ...spec, narrowed: undefined });
-  for (const [resource, name, access] of [
-    ["service", "physics-db", "write"],
-    ["service", "physics-db", "read"],
-    ["key", "physics/a", "read"],
-    ["node", "n1", "read"],
-  ] as const)
-    if (!current.allows(resource, name, access)) expect(earlier.allows(resource, name, access)).toBe(false);
-  expect(earlier.tenant).toBe(rules.startsWith("operator") ? undefined : "physics");
 });
 
 test("/v1/agent/self tells a tenant the node's name and datacenter, and neither counts nor settings", async () => {

@@ -27,7 +27,7 @@ export function withFix(summary: string, fix: string | undefined): Worded {
   return { message: describeFault({ summary, fix }), ...(fix !== undefined && { fix }) };
 }
 
-/** Reverses `withFix`. The message of an earlier release comes without a fix, and stays whole. */
+/** Reverses `withFix`. A message without a fix stays whole. */
 export function faultOfMessage({ message, fix }: Worded): Fault {
   const end = `; ${fix}`;
   return { summary: fix && message.endsWith(end) ? message.slice(0, -end.length) : message, fix };

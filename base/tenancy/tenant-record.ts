@@ -1,6 +1,6 @@
 /**
  * The record of a tenant, and its quotas. It stands among the ACL records, because it decides about rights and belongs to
- * complete backups only. Earlier releases ignore it, and keep it in their backups.
+ * complete backups only.
  */
 import { FabricError } from "../errors/index.ts";
 import { parseJson, shellWord } from "../text/index.ts";

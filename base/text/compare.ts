@@ -6,7 +6,7 @@ export function compareText(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-/** By the numbers in the texts, so 0.9.0 precedes 0.10.0. A version precedes those that continue it. */
+/** By the numbers in the texts, so 3.5.9 precedes 3.5.26. A version precedes those that continue it. */
 export function compareVersions(a: string, b: string): number {
   const first = numbersOf(a);
   const second = numbersOf(b);

@@ -64,11 +64,7 @@ export async function render(name: string | undefined, flags: RenderFlags): Prom
   const write = (files: Files) => publishFiles(placed(name, files, output), commands);
   const publish = (files: Files) =>
     name === "nginx" && output !== undefined
-      ? publishNginx(files[""] ?? "", {
-          previous: currentText(output) ?? "",
-          publish: (text) => write({ "": text }),
-          warn: (message) => log.warn({}, message),
-        })
+      ? publishNginx(files[""] ?? "", () => write(files))
       : write(files);
   const options = { name, client: connect(flags), clock, log, quiet, template, publish };
   // Clock timers do not keep a process alive.

@@ -66,7 +66,7 @@ function tenantCatalog(
   const { tenants } = tenancy;
   const isVisible = (owner: string | undefined) => owner === undefined || owner === tenant;
   const own = (name: string) => nameInTenant(tenant, name).toLowerCase();
-  /** The servers record a name shortly after its first instance, and those of 0.9.0 never do. */
+  /** The servers record a name only shortly after its first instance. */
   const isTaken = async (name: string) =>
     Boolean((await all.service(own(name), home))?.length) || (await isHeld(own(name)));
   /** Returns the tenant's entry if `exists` accepts it or the name is taken, and otherwise the operator's. */

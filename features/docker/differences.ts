@@ -416,7 +416,7 @@ function hasIpv6(container: ContainerFacts): boolean {
   return addressesOf(container).some((ip) => familyOf(ip) === 6);
 }
 
-/** Releases up to 0.7.0 started such a container. The ports in `published` are those of one of Docker's bridges. */
+/** The driver no longer starts such a container, but one may still run. The ports in `published` are those of one of Docker's bridges. */
 function hasRefusedPort(container: ContainerFacts): boolean {
   const { portSettings, attachments, hasGateway, published } = container;
   if (!portSettings?.some(({ hostIp }) => hostIp && familyOf(hostIp) === 6)) return false;

@@ -1,4 +1,4 @@
-/** Removes the fast path of an earlier agent: for a start without the option, for a purge and for a rollback. */
+/** Removes the fast path of an earlier agent: for a start without the option, and for a purge. */
 import { existsSync, rmSync } from "node:fs";
 import type { Kernel } from "../../kernel/index.ts";
 import { fastPathTable, loadFastPathRemoval } from "../../overlay/index.ts";

@@ -1,7 +1,6 @@
 /** The host resources that Heddle uses. Checks compare them with the state of the host. */
 import { type Cidr, type Family, type Ip, parseIp } from "../../base/addr/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
-import type { UnmarkedForwarding } from "../../overlay/index.ts";
 import type { SharedRange } from "../ranges/shared-ranges.ts";
 
 export interface ListenAddress {
@@ -48,7 +47,7 @@ export interface HostUses {
   readonly pools: readonly NetworkPool[];
   /** Parts of the pools that the host itself uses. */
   readonly sharedRanges: readonly SharedRange[];
-  /** The networks of those pools, for the advice to recreate them. Earlier releases do not report them. */
+  /** The networks of those pools, for the advice to recreate them. */
   readonly sharedNetworks?: readonly NetworkRecord[];
   /** This node's addresses on the underlay. */
   readonly underlay: readonly Ip[];
@@ -101,8 +100,6 @@ export interface HostUses {
   }[];
   /** The findings of the agent's container probes. */
   readonly probes?: ProbeFindings;
-  /** Forwarding that an earlier release has turned on for all packets. */
-  readonly unmarkedForwarding?: readonly UnmarkedForwarding[];
   /** Port for agents of other hosts. */
   readonly controlPort?: number;
   /** True if that port is open in both address families. */

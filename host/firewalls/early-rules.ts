@@ -1,6 +1,6 @@
 /**
- * Accepting rules of a fix that precede the operator's list of blocked addresses. Releases before 0.8.0 inserted every fix
- * at the front of its chain, and an operator may append such a list later. The rule belongs where refusal.ts would put it.
+ * Accepting rules of a fix that precede the operator's list of blocked addresses. An operator may append such a list
+ * after the fix. The rule belongs where refusal.ts would put it.
  *
  * The list may be a set whose members are unknown here, and contain nodes. So the operator runs this fix.
  */

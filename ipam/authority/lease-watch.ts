@@ -97,7 +97,7 @@ function counts({ record, isRetired }: WatchedLease, contact: Contact): boolean 
   return contact === "other nodes" || (contact === "own node" && (isRetired || record.isEphemeral === true));
 }
 
-/** A server of an earlier release keeps the field when it renews the lease, so the count names its renewal. */
+/** A count holds only for the renewal that it names. */
 function storedSilenceMs({ renewal, silence }: NodeLease): number {
   return silence?.renewal === renewal ? silence.ms : 0;
 }

@@ -73,7 +73,7 @@ test("a node that knows a later renewal stops all servers from handing out addre
   await expect(restarted.joinNode("n3")).rejects.toMatchObject(recovering);
 });
 
-test("a node that states no renewal, as in 0.9.0, is a witness by a later claim of the same address", async () => {
+test("a node that states no renewal is a witness by a later claim of the same address", async () => {
   const { pools, first, join, backUp, claim } = await fabric();
   const earlier = await claim("old");
   const restore = await backUp();
@@ -171,7 +171,7 @@ test("a recovery replaces the history of every report, also if its witness comes
   await join(known);
 });
 
-test("a node that has not learnt its renewals since a recovery, because one side ran 0.9.0, is no witness", async () => {
+test("a node that has not learnt its renewals since a recovery is no witness", async () => {
   const { first, join, recover } = await fabric();
   const saved = { ...first, renewal: 50 };
   await expect(join(saved)).rejects.toMatchObject(recovering);
@@ -180,7 +180,7 @@ test("a node that has not learnt its renewals since a recovery, because one side
   await join(saved);
 });
 
-test("a recovery that a server of 0.9.0 finishes replaces the history too", async () => {
+test("the offset with which a recovery begins is enough to replace the history", async () => {
   const { store, first, join } = await fabric();
   const saved = { ...first, renewal: 50 };
   await expect(join(saved)).rejects.toMatchObject(recovering);

@@ -35,7 +35,7 @@ export function provesOlderStore(node: Remembered, { nodeLease, revision, offset
   return isLeaseAhead || node.unconfirmed.some(({ serial, storedSerial }) => isAhead(serial, storedSerial));
 }
 
-/** Returns the offset of the recovery that this witness begins. It is in the mark at once, because a server of 0.9.0 may finish. */
+/** Returns the offset of the recovery that this witness begins. */
 export function offsetAfter({ epoch, renewal, unconfirmed }: Remembered, { offset }: StoredHistory): number {
   return offsetAbove([offset, epoch, renewal, ...unconfirmed.map(({ serial }) => serial)]);
 }

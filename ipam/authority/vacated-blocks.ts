@@ -16,7 +16,7 @@ import { ipamKeys } from "../plan/records.ts";
 export const vacatedBlocksMax = 1024;
 
 interface VacatedBlocks {
-  /** A server of an earlier release leaves the record behind when it deletes the network. */
+  /** Tells the network from a deleted one of its name, whose record may be left. */
   readonly networkCreatedAtMs: number;
   /** Oldest first. */
   readonly blocks: readonly Cidr[];

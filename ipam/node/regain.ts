@@ -11,7 +11,7 @@
  * - An address lease goes only if the address has another owner. If the servers refuse it for another reason, it stays under
  *   a void claim, and each join asks again.
  * - The journal names the new epoch before the first claim, so that an interrupted node continues that lease.
- * - `epoch` in the journal changes last. An earlier release ignores `nextEpoch`, and so drops everything at its join.
+ * - `epoch` in the journal changes last.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { type AddressLease, type BlockClaim, isSameOwner, type StaticClaim } from "../plan/claims.ts";

@@ -1,9 +1,8 @@
 /**
  * Whether machines outside of the fabric reach a network's containers by a route.
  *
- * The default must tell a new network from one of an earlier release, which stays as it is. It cannot be a field: a server of
- * 0.8.0 compares a declared network with every field of its record but the generation and the time of creation, and would want
- * to replace the network. So the generation carries the default, and only the other two settings are stored as a field.
+ * The default must tell a new network from one of an earlier release, which stays as it is. The generation carries the
+ * default, and only the other two settings are stored as a field.
  */
 import { firstGeneration } from "../../base/tenancy/index.ts";
 

@@ -26,7 +26,7 @@ export interface NodeInventory extends Pick<NodeLease, "node" | "epoch" | "recla
   readonly statics: readonly StaticClaim[];
   readonly networks: readonly NetworkRecord[];
   readonly peers: readonly string[];
-  /** The addresses that containers have. Absent up to 0.9.0, and if they exceed the size of a report. */
+  /** The addresses that containers have. Absent if they exceed the size of a report. */
   readonly used?: readonly UsedAddress[];
   /** The node's copy of the records of public addresses; this module does not interpret it. Absent as `used` is. */
   readonly publicAddresses?: unknown;

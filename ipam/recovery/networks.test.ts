@@ -102,7 +102,7 @@ test("containers of a network whose forced removal their node has seen are no co
     expect(rebuilt({ networks }, [holding("a", old, [17], { networks })]).conflicts).toEqual([]);
 });
 
-test("a node of 0.9.0 counts as using all its blocks", () => {
+test("a node that reports no addresses counts as using all its blocks", () => {
   const { used: _, ...earlier } = holding("own", old, []);
   expect(rebuilt({}, [earlier, holding("a", next, [17])]).conflicts).toMatchObject([{ nodes: ["own"] }]);
 });

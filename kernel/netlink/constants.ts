@@ -90,7 +90,7 @@ export const linkSettings = [
 export const skipStatistics = 8;
 
 /** IFLA_BRPORT_MODE and IFLA_BRPORT_NEIGH_SUPPRESS */
-export const portFlag = { hairpin: 4, suppressesNeighbours: 32 } as const;
+export const portFlag = { hairpin: 4 } as const;
 
 export const iflaVxlan = { id: 1, link: 3, local: 4, learning: 7, port: 15, local6: 17 } as const;
 

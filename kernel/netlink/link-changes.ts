@@ -92,7 +92,7 @@ function finish(socket: NetlinkSocket, operation: Create, { name, alias, up }: V
 
 /** @throws KERNEL_REFUSED, KERNEL_NO_NETNS */
 export function changeLink({ socket }: LinkContext, operation: Change): void {
-  const { masterIndex: master, netns, local, suppressesNeighbours, hairpin, ...fields } = operation.change;
+  const { masterIndex: master, netns, local, hairpin, ...fields } = operation.change;
   const indexOf = (ref: LinkRef): number => {
     const index = typeof ref === "number" ? ref : seekIndex(socket, ref);
     if (index === undefined) throw refusal(describeOperation(operation), "ENODEV");
@@ -108,12 +108,10 @@ export function changeLink({ socket }: LinkContext, operation: Change): void {
     );
   if (netns !== undefined) withNetns(netns, send);
   else if (Object.keys(change).length > 0) send();
-  const setPort = (which: number, isOn: boolean) =>
+  if (hairpin !== undefined)
     request(socket, operation, messageType.newLink, 0, () =>
-      writePortFlag(socket.writer, index, which, isOn),
+      writePortFlag(socket.writer, index, portFlag.hairpin, hairpin),
     );
-  if (suppressesNeighbours !== undefined) setPort(portFlag.suppressesNeighbours, suppressesNeighbours);
-  if (hairpin !== undefined) setPort(portFlag.hairpin, hairpin);
 }
 
 function request(

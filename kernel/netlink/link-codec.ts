@@ -134,7 +134,6 @@ export function readLink(body: Buffer): Link {
     mtu: readU32(attributes, ifla.mtu) ?? 0,
     up: (body.readUInt32LE(8) & linkFlagUp) !== 0,
     ...(masterIndex ? { masterIndex } : {}),
-    ...(hasPortFlag(attributes, portFlag.suppressesNeighbours) ? { suppressesNeighbours: true } : {}),
     ...(hasPortFlag(attributes, portFlag.hairpin) ? { hairpin: true } : {}),
     ...(alias ? { alias } : {}),
     settings: readSettings(attributes),

@@ -64,7 +64,6 @@ describe("a network with backend bridge", () => {
     const [bridge] = await bridges();
     const port = await tunnel();
     expect(port).toMatchObject({ masterIndex: bridge?.index, up: true });
-    expect(port?.suppressesNeighbours).toBeUndefined();
     expect(await kernel.link(endpoint.hostIfname)).toMatchObject({ masterIndex: bridge?.index });
     const destinations = (await kernel.fdb(port?.index ?? 0)).map(({ mac, destination }) => [
       mac,

@@ -1,6 +1,6 @@
 /**
  * `wireguard`, or `--encrypt`: every packet between nodes passes WireGuard. Without WireGuard on either node there is no
- * route. An earlier release does not know this backend and adds no route either, so it cannot send in plain text.
+ * route.
  *
  * Cost: 1 route per block. The peers are configured by wireguard/.
  */

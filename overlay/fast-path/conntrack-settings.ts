@@ -39,21 +39,6 @@ export async function relaxConntrack(
   return changes;
 }
 
-/**
- * Restores the further settings that releases up to 0.9.0 have changed, and returns whether there were any. Their programs
- * must be gone. @throws KERNEL_REFUSED
- */
-export async function restoreObsoleteSettings(
-  former: FormerSettings,
-  restore: (settings: Settings) => Promise<unknown>,
-): Promise<boolean> {
-  const { [liberalSetting]: liberal, ...obsolete } = former.load();
-  if (Object.keys(obsolete).length === 0) return false;
-  await restore(obsolete);
-  former.save(liberal === undefined ? {} : { [liberalSetting]: liberal });
-  return true;
-}
-
 /** @throws KERNEL_REFUSED */
 export async function isRelaxed(kernel: Pick<Kernel, "sysctl">): Promise<boolean> {
   return (await kernel.sysctl(pathOf(liberalSetting))) === "1";

@@ -504,20 +504,6 @@ test("the setting returns within seconds after the host has reset it", async () 
   await waitFor("the setting", () => sh(`sysctl -n ${settings}_be_liberal`) === "1\n", 30_000);
 });
 
-test("a start restores the further settings that 0.9.0 has changed", async () => {
-  await fastPath.stop();
-  sh(`sysctl -qw ${settings}_timeout_unacknowledged=432000 ${settings}_ignore_invalid_rst=1`);
-  former = {
-    ...former,
-    nf_conntrack_tcp_timeout_unacknowledged: "300",
-    nf_conntrack_tcp_ignore_invalid_rst: "0",
-  };
-  fastPath = await start();
-  expect(sh(`sysctl -n ${settings}_timeout_unacknowledged ${settings}_ignore_invalid_rst`)).toBe("300\n0\n");
-  expect(former).toEqual({ nf_conntrack_tcp_be_liberal: "0" });
-  expect(sh("nft list table inet heddle_fast_path")).toContain("ct expiration <= 15h");
-});
-
 test("the removal restores the first value of the setting, and is complete", async () => {
   await cache();
   await fastPath.stop();

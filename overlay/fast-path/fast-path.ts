@@ -19,9 +19,7 @@ import {
   type FormerSettings,
   readTimeouts,
   relaxConntrack,
-  restoreObsoleteSettings,
   type SettingChange,
-  type Settings,
 } from "./conntrack-settings.ts";
 import { type FirewallReading, FirewallWatch } from "./firewall-watch.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
@@ -222,9 +220,6 @@ export class FastPath {
     const problems = await this.#attachments.apply(facts.links, placement.served, this.#stopping.signal);
     if (this.#stopping.signal.aborted) return;
     await this.#handOver(facts, placement);
-    const restore = async (settings: Settings) =>
-      (await import("./removal.ts")).restoreSettings(kernel, settings, false);
-    if (await restoreObsoleteSettings(former, restore)) await this.#offer(placement);
     this.#setActive(isKnown);
     this.#facts = facts;
     this.#failedWatches = 0;

@@ -51,7 +51,7 @@ async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly 
 }
 
 /** Returns the steps. The programs that needed the settings must be gone. @throws KERNEL_REFUSED */
-export async function restoreSettings(
+async function restoreSettings(
   kernel: Kernel,
   former: Settings,
   isDryRun: boolean,

@@ -23,11 +23,9 @@ export interface HostState {
   /** First value seen of each setting that was changed, in the order of the changes; keys joined with "/". */
   readonly sysctls: readonly (readonly [path: string, value: string])[];
   /**
-   * Written by earlier releases, which put 169.254.1.1 on loopback: false if the address was not there before, so that
-   * it is Heddle's. The field goes when that address is gone.
+   * The families whose forwarding Heddle has turned on without its mark (forwarding.ts), and the boot for which that holds.
+   * In a record without this field, that is every family in `sysctls`.
    */
-  readonly hadGateway?: boolean;
-  /** The families of unmarked-forwarding.ts, and the boot for which that holds. Releases before 0.8.0 do not write it. */
   readonly unmarked?: { readonly bootId: string; readonly families: readonly Family[] };
   /** The host's Docker has closed its bridges to routed clients, in this boot or an earlier one (nft/routed-clients.ts). */
   readonly dockerClosesBridges?: true;
@@ -58,18 +56,6 @@ export const gatewayEntry: TableEntry = {
   },
 };
 
-/** Removes the gateway address from loopback, if an earlier release put it there. */
-export function planFormerGateway(
-  { hadGateway }: HostState,
-  { addresses, links }: Pick<NodeObserved, "addresses" | "links">,
-): KernelOperation[] {
-  if (hadGateway !== false) return [];
-  const loopback = links.find(({ name }) => name === "lo")?.index;
-  return addresses
-    .filter(({ ip, linkIndex }) => ip === gateway4 && linkIndex === loopback)
-    .map(({ ip, prefix, linkIndex: link }) => ({ op: "address.delete", link, ip, prefix }));
-}
-
 /** The state to save before `operations` are applied; the same object when nothing is new. */
 export function remember(
   state: HostState,
@@ -81,10 +67,9 @@ export function remember(
     operation.op === "sysctl.put" ? valuesBefore(operation.path, observed) : [],
   );
   const added = [...new Map(changed)].filter(([key]) => !known.has(key));
-  const isGatewayGone = state.hadGateway === false && planFormerGateway(state, observed).length === 0;
-  if (added.length === 0 && !isGatewayGone) return state;
+  if (added.length === 0) return state;
   const remaining = state.sysctls.filter(([path]) => hasSetting(path, observed.links));
-  return { ...(isGatewayGone ? {} : state), sysctls: [...remaining, ...added] };
+  return { ...state, sysctls: [...remaining, ...added] };
 }
 
 /** Returns the families that the host forwards because Heddle turned that on without its mark. */

@@ -5,8 +5,7 @@
  * Invariant: that call overrules only the default. It follows DOCKER-USER and every other rule that chooses among packets,
  * and it skips the connections that outside-clients.ts has marked.
  *
- * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain, because
- * release 0.8.0 then updates and purges everything after a rollback.
+ * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain.
  *
  * iptables refuses a table with an expression that it cannot read, such as nft's `ct`. The rules here therefore match
  * only links, addresses and the mark. They are known by their chain, because `iptables-restore` changes the form of comments.
@@ -165,15 +164,12 @@ function isDefault(rule: ListedRule): boolean {
   );
 }
 
-/** Deletes the calls of Heddle's chain, and the rules that releases before 0.8.0 kept in DOCKER-USER. */
+/** Deletes the calls of Heddle's chain. */
 function deletions(filter: ListedFilter, kept: readonly ListedRule[] = []): unknown[] {
   const calls = rulesIn(filter, forwardChain).filter(
     (rule) => !kept.includes(rule) && rule.expr.some((each) => targetOf(each) === acceptChain),
   );
-  const former = rulesIn(filter, userChain).filter(
-    ({ comment, expr }) => comment === formerComment && !expr.some(isCounter),
-  );
-  return [...calls, ...former].map(({ chain, handle }) => ({
+  return calls.map(({ chain, handle }) => ({
     delete: { rule: { ...place(filter), chain, handle } },
   }));
 }
@@ -202,7 +198,7 @@ function statementsOf({ expr }: ListedRule): NftObject[] {
   return expr.filter((each) => !isCounter(each) && extensionOf(each) !== "comment");
 }
 
-/** iptables gives every rule a counter, also those that `heddle doctor --fix` adds with the same comment. */
+/** iptables gives every rule a counter. */
 function isCounter(statement: NftObject): boolean {
   return "counter" in statement;
 }

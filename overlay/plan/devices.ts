@@ -37,11 +37,10 @@ export function planDevices(
     const { name } = link;
     const current = observed.get(name);
     observed.delete(name);
-    // Earlier releases turned the suppression on.
-    const port = bridge === undefined ? {} : { masterIndex: bridge, suppressesNeighbours: false };
+    const port = bridge === undefined ? {} : { masterIndex: bridge };
     if (current && isSame(link, current)) {
       puts.push(...adjust(link, current));
-      const isPort = current.masterIndex === indexes.get(bridge ?? "") && !current.suppressesNeighbours;
+      const isPort = current.masterIndex === indexes.get(bridge ?? "");
       if (bridge !== undefined && (!isPort || gone.has(bridge)))
         puts.push({ op: "link.change", link: current.index, change: port });
       continue;

@@ -65,7 +65,7 @@ export function refillFilter(listed: readonly unknown[], after: FilterTable): Sc
   const names = (kind: keyof ListedObject) =>
     (listed as readonly ListedObject[]).flatMap((object) => object[kind]?.name ?? []);
   const chains = [...directions, ...(after.resolvers.size > 0 ? [resolvers] : []), ...after.chains.keys()];
-  // The table of release 0.3.0 lacks these two.
+  // The frame adds these two.
   const kept = names("chain").filter((name) => name !== recordChain && name !== refuseChain);
   if (after.segments || chains.sort().join() !== kept.sort().join()) return undefined;
   if (![...names("set"), ...names("map")].every((name) => /^\w+$/.test(name))) return undefined;

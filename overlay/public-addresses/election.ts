@@ -49,7 +49,7 @@ export const signalKinds = ["claim", "standby", "heartbeat", "resign"] as const;
 export interface Signal {
   readonly kind: (typeof signalKinds)[number];
   readonly term: number;
-  /** In a heartbeat, the lifetime of the holder's address. Absent if the address stays, and from earlier releases. */
+  /** In a heartbeat, the lifetime of the holder's address. Absent if the address stays. */
   readonly lifetimeSeconds?: number | undefined;
 }
 

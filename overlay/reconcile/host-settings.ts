@@ -4,7 +4,6 @@ import { ownForwarding } from "../entry/ownership.ts";
 import { families, familyOfKey, hostForwarder, type SettingPut } from "../host/forwarding.ts";
 import { type HostState, type HostStateJournal, remember, unmarkedFamilies } from "../host/host-state.ts";
 import { observeSysctls } from "../host/sysctls.ts";
-import { describeUnmarked, type UnmarkedForwarding } from "../host/unmarked-forwarding.ts";
 import type { NodeObserved } from "../observed/observed.ts";
 import type { KernelFailure } from "../problem.ts";
 
@@ -14,7 +13,6 @@ export class HostSettings {
   readonly #kernel: Kernel;
   readonly #journal: HostStateJournal;
   readonly bootId: string;
-  unmarked: readonly UnmarkedForwarding[] = [];
 
   constructor(kernel: Kernel, journal: HostStateJournal) {
     this.#kernel = kernel;
@@ -35,7 +33,6 @@ export class HostSettings {
   ): Promise<void> | undefined {
     const { bootId } = this;
     const unmarked = unmarkedFamilies(state, observed.sysctls, bootId);
-    this.unmarked = unmarked.map((family) => describeUnmarked(family, observed));
     const next = remember(state, operations, observed);
     const isRecorded = state.unmarked
       ? state.unmarked.families.length === unmarked.length

@@ -26,7 +26,6 @@ import { changesForwarding } from "../host/forwarding.ts";
 import {
   type HostState,
   type HostStateJournal,
-  planFormerGateway,
   planOriginalSettings,
   planRemoval,
   unmarkedFamilies,
@@ -228,7 +227,6 @@ export class NodePass {
       await saving;
       plan = this.#plan(desired, observed);
     }
-    plan = { ...plan, operations: [...plan.operations, ...planFormerGateway(state, observed)] };
     if (plan.operations.some(({ op }) => op !== "sysctl.put")) this.#tables = undefined;
     const { early = [], late = [] } = Object.groupBy(plan.operations, (operation) =>
       changesForwarding(operation) ? "forwarding" : removesPoolEntry(operation) ? "late" : "early",
@@ -275,7 +273,6 @@ export class NodePass {
     const unneeded = hasEngine ? [] : unmarkedFamilies(state, sysctls, this.settings.bootId);
     const operations = [
       ...planRemoval(observed),
-      ...planFormerGateway(state, observed),
       ...planOriginalSettings(state, { ...observed, sysctls }, unneeded),
     ];
     const tables: { readonly family: string; readonly name: string }[] = [];

@@ -392,7 +392,7 @@ describe("Reconciler", () => {
   });
 });
 
-test("Reconciler removes the rules of an earlier release only after its table has taken over", async () => {
+test("Reconciler removes the routing rules of its pools only after its table has taken over", async () => {
   const { kernel } = await bench();
   const entries = desired.networks.flatMap(({ pools }) => pools.flatMap((pool) => poolEntries(pool)));
   await kernel.apply(entries.map((entry) => entryOperation("put", entry)));
@@ -479,19 +479,6 @@ describe("Reconciler.purge", () => {
     expect(await snapshot(kernel)).toEqual(before);
   });
 
-  test.each(["a pass", "a purge"])("%s removes the gateway address of an earlier release", async (step) => {
-    const { kernel, saved, reconciler } = await bench();
-    const onLoopback = async () => (await kernel.addresses()).filter(({ linkIndex }) => linkIndex === 1);
-    const before = await onLoopback();
-    await kernel.apply([
-      { op: "address.put", link: "lo", ip: parseIp("169.254.1.1"), prefix: 32, scope: 253 },
-    ]);
-    saved.push({ sysctls: [], hadGateway: false });
-    reconciler.setDesired(desired);
-    await (step === "a pass" ? reconciler.reconcileNow() : reconciler.purge());
-    expect(await onLoopback()).toEqual(before);
-  });
-
   test("restores settings that an earlier process changed", async () => {
     const { kernel, clock, saved, reconciler } = await bench();
     reconciler.setDesired(desired);
@@ -504,7 +491,7 @@ describe("Reconciler.purge", () => {
   test.each([
     ["DOCKER-USER", "1"],
     ["OTHER", "0"],
-  ])("on a host with the chain %s, sets the forwarding of an earlier release to %s", async (name, value) => {
+  ])("on a host with the chain %s, sets forwarding that lacks Heddle's mark to %s", async (name, value) => {
     const { kernel, clock } = await bench();
     await kernel.apply([{ op: "sysctl.put", path: ["ipv4", "ip_forward"], value: "1" }]);
     const table = { family: "ip", name: "filter" };

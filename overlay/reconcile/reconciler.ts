@@ -16,7 +16,6 @@ import { EndpointChurn } from "../endpoint/churn.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../endpoint/spec.ts";
 import { nftFamily } from "../entry/ownership.ts";
 import type { HostStateJournal } from "../host/host-state.ts";
-import type { UnmarkedForwarding } from "../host/unmarked-forwarding.ts";
 import { frameFamily } from "../nft/segment.ts";
 import { ownUdpPorts } from "../nft/source-scope.ts";
 import { PathDemand } from "../path/path-demand.ts";
@@ -190,10 +189,6 @@ export class Reconciler {
   /** True once this host's Docker has closed its own bridges to routed clients. */
   get dockerClosesBridges(): boolean {
     return this.#pass.dockerClosesBridges;
-  }
-
-  get unmarkedForwarding(): readonly UnmarkedForwarding[] {
-    return this.#pass.settings.unmarked;
   }
 
   /** Starts to follow the kernel's notifications. */

@@ -128,7 +128,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("systemd", "systemd-analyze", "checks units"),
     need("man-db", "man", "reads the manual page"),
     bird,
-    need("git", "git", "builds earlier releases from the history"),
+    need("git", "git", "builds the previous release from the history"),
     need("frr", "vtysh", "is a second BGP router"),
     conntrack,
     ipset,

@@ -1,14 +1,10 @@
 /**
  * Keys and values of ACL records in the store. Secrets are stored in plain text. As in Consul, clients with write access
  * to tokens may read them, and anyone who can read the store's file has all other data as well.
- *
- * Always holds: a server that knows neither roles nor expiry cannot decode a token that has them, and so refuses it
- * (docs/internals/decisions/trust.md#roles-and-logins). A server that does not know the field `team` grants such a token nothing.
  */
 import * as z from "zod";
 import { tenantsPrefix } from "../../base/tenancy/index.ts";
-import { encodeRecord } from "../../store/index.ts";
-import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";
+import { type AclKind, type AclRecords, bindTypes } from "./acl-model.ts";
 
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
@@ -49,26 +45,6 @@ export function recordKey(kind: AclKind, id: string): string {
 export function uniqueKey<Kind extends AclKind>(kind: Kind, record: AclRecords[Kind]): string | undefined {
   const { unique } = layouts[kind];
   return unique && unique.prefix + encodeURIComponent(unique.of(record));
-}
-
-export function encodeAcl(record: AclRecords[AclKind]): Uint8Array {
-  if (!("secret" in record && needsEnvelope(record))) return encodeRecord(record);
-  return encodeRecord({
-    format: 2,
-    ...(record.team ? { token: suspended(record), actual: record } : { token: record }),
-  });
-}
-
-/** Release 0.9.0 lists this form, deletes it with its tenant, and finds that it applies in no datacenter. */
-function suspended({ team: _, ...token }: TokenRecord): TokenRecord {
-  const templates = token.templates.map((use) => ({ ...use, datacenters: ["(needs Heddle 0.10.0)"] }));
-  return { ...token, templates, roles: [] };
-}
-
-/** The anonymous token is exempt: a server that cannot decode it would lose the `deny` rules of its policies too. */
-function needsEnvelope({ id, roles, templates, expiresAtMs, authMethod }: TokenRecord): boolean {
-  if (id === anonymousTokenId) return false;
-  return roles.length > 0 || templates.length > 0 || expiresAtMs !== undefined || authMethod !== undefined;
 }
 
 type Schemas = { readonly [Kind in AclKind]: z.ZodType<AclRecords[Kind]> };
@@ -113,6 +89,7 @@ function createSchemas(): Schemas {
       })
       .exactOptional(),
   });
+  // Releases up to 0.10.0 have stored some tokens in this form.
   const envelope = z.object({ format: z.literal(2), token, actual: token.exactOptional() });
   return {
     tokens: token.or(envelope.transform((stored) => stored.actual ?? stored.token)),

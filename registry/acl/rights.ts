@@ -36,12 +36,12 @@ export interface RightsSpec {
   readonly accessor: string;
   readonly defaultAccess: "deny" | "write";
   readonly rules: readonly Rule[];
-  /** Adds the rules of this tenant. They are not in `rules`, so that an agent without tenants grants none of them. */
+  /** Adds the rules of this tenant. They are not in `rules`. */
   readonly tenant?: string;
-  /** Replaces `rules` and `tenant`, which are then only for agents before 0.10.0. */
+  /** Replaces `rules` and the rules of `tenant`. */
   readonly narrowed?: NarrowedRights;
   readonly expiresAtMs?: number;
-  /** Only with `expiresAtMs`, and not from servers before 0.8.0. */
+  /** Only with `expiresAtMs`. */
   readonly createdAtMs?: number;
 }
 

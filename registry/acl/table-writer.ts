@@ -7,13 +7,13 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { Quota } from "../../base/queue/index.ts";
-import type { Compare, Store, Write } from "../../store/index.ts";
+import { type Compare, putRecord, type Store, type Write } from "../../store/index.ts";
 import { applied } from "../own-write.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
 import { aclChecks, aclLimits, assertText, full, invalid } from "./acl-checks.ts";
-import { encodeAcl, layouts, recordKey, uniqueKey } from "./acl-codec.ts";
+import { layouts, recordKey, uniqueKey } from "./acl-codec.ts";
 import {
   type AclEntry,
   type AclKind,
@@ -82,7 +82,7 @@ export class TableWriter<Kind extends AclKind> {
     const compare: Compare[] = [
       current?.modifyIndex ? { key, modRevision: current.modifyIndex } : { key, exists: false },
     ];
-    const writes: Write[] = [next ? { op: "put", key, value: encodeAcl(next) } : { op: "delete", key }];
+    const writes: Write[] = [next ? putRecord(key, next) : { op: "delete", key }];
     const claim = (claimed: string) => {
       compare.push({ key: claimed, exists: false });
       writes.push({ op: "put", key: claimed, value: new TextEncoder().encode(id) });

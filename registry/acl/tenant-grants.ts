@@ -60,7 +60,7 @@ export function tenantTokenProblems(acl: AclReads, tenant: string): readonly Adv
   return findingsOf(acl).problems.get(tenant) ?? [];
 }
 
-/** Returns the IDs of the tokens to which a server of 0.9.0 would give more rights than their policies leave. */
+/** Returns the IDs of the tokens whose policies leave them less than their tenant's rights. */
 export function narrowedTokens(acl: AclReads): ReadonlySet<string> {
   return findingsOf(acl).narrowed;
 }
@@ -130,7 +130,7 @@ function problemsOf(tokens: readonly TokenRecord[], acl: AclReads): Findings["pr
   return problems;
 }
 
-/** Earlier servers grant nothing to a token with `team`, and let no tenant manage tokens or read `/v1/agent/self`. */
+/** A token with `team` has the policies of its creator. The rules `acl` and `agent` restrict no data, and do not count. */
 function isNarrowedByPolicy(token: GrantHolder & { readonly id?: string }, acl: AclReads): boolean {
   const tenant = tenantUses(token, acl)[0]?.name;
   if (tenant === undefined || token.team || token.id === anonymousTokenId) return false;

@@ -7,8 +7,6 @@
  *   A rule for a shorter prefix does so only with `deny`, because `key_prefix "" { policy = "read" }` is the way to share.
  *   The rules `operator`, `acl` and `agent` limit the routes that are open to a tenant without such a right.
  * - It asks for more than a tenant can have, and then grants nothing (`isExcess`).
- *
- * Always holds: an agent of 0.9.0, which reads only `rules` and `tenant`, grants nothing on its own routes that `narrowed` denies.
  */
 import type { TenantNames } from "../../base/tenancy/index.ts";
 import type { NarrowedRights, RightsSpec } from "./rights.ts";
@@ -35,20 +33,12 @@ export function tenantRights(tenant: string, further: readonly Rule[], isReadOnl
     acl: limitOf("acl"),
     agent: limitOf("agent") === "deny" ? "deny" : "write",
   };
-  const changed = own.filter(({ access }, at) => access !== full[at]?.access);
   const isNarrowed =
-    changed.length > 0 ||
+    own.some(({ access }, at) => access !== full[at]?.access) ||
     ofNodes.some(({ resource, access }) => !contains(access, resource === "node" ? "read" : "write")) ||
     Object.values(limits).some((limit) => limit !== "write");
   if (!isNarrowed) return { rules: shared, tenant };
-  const narrowed = { tenant, rules: [...own, ...shared, ...ofNodes], limits };
-  // An earlier agent shows flows and traces to every token of a tenant.
-  if (limits.operator === "deny") return { rules: [], narrowed };
-  // It adds the tenant's full rules, which only `deny` overrides. The servers decide about all writes but those of services.
-  const denials = [...changed, ...ofNodes]
-    .filter(({ resource, access }) => access === "deny" || resource === "service")
-    .map((rule): Rule => ({ ...rule, access: "deny" }));
-  return { rules: [...shared, ...denials], tenant, narrowed };
+  return { rules: [], tenant, narrowed: { tenant, rules: [...own, ...shared, ...ofNodes], limits } };
 }
 
 /** Whether the rule asks for a right that no token of this tenant can have. */

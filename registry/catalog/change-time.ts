@@ -1,9 +1,8 @@
 /**
  * The time at which the status of a check changed. The server that writes a new status adds it, so it covers checks of
- * every release and of external programs, and does not depend on the clocks of nodes.
+ * agents and of external programs, and does not depend on the clocks of nodes.
  *
- * Always holds: the time alone never causes a write. Earlier releases drop it when they write a check, so it is correct
- * or absent.
+ * Always holds: the time alone never causes a write.
  */
 import type { CheckRecord } from "../model.ts";
 
@@ -23,7 +22,7 @@ export function withoutChangeTime(stored: CheckRecord): CheckRecord {
   return check;
 }
 
-/** The value of a node's liveness key. Earlier releases leave out either part, and read no time beside a pulse. */
+/** The value of a node's liveness key. */
 export interface LiveRecord {
   /** Time since which the node is alive. */
   readonly sinceMs: number | undefined;

@@ -81,7 +81,7 @@ export class NetworkReach {
   }
 }
 
-/** Returns the name of the tagged address of an instance in a further network. Releases before 0.9.0 only store it. */
+/** Returns the name of the tagged address of an instance in a further network. */
 export function furtherAddressTag(network: string, ip: Ip): string {
   return `heddle-ipv${familyOf(ip)}-${network}`;
 }

@@ -3,7 +3,7 @@
  * from before the node went down, and their addresses may belong to other containers by now.
  *
  * It is an ordinary check of the node that the agent does not have. The agent's digest therefore differs, and its full
- * sync deletes the check. Servers and agents of earlier releases honour and delete it in the same way.
+ * sync deletes the check.
  *
  * Cost: the check is written together with the liveness key. Deleting it takes one transaction if nothing else changed.
  */

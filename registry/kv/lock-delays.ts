@@ -46,7 +46,7 @@ export async function recordLockDelay(
 export class LockDelays {
   readonly #clock: Clock;
   readonly #max: number;
-  /** By key. `record` is the store key of the delay's record; the previous release writes none. */
+  /** By key. `record` is the store key of the delay's record; a full store has none. */
   readonly #delays = new Map<string, { readonly untilMs: number; readonly record: string | undefined }>();
   /** Store key of a record → its keys. */
   readonly #records = new Map<string, readonly string[]>();

@@ -147,7 +147,7 @@ test("a policy for a namespace, and not for a network, is refused with the comma
   expect(() => assertNetworksExist(edited, [{ name: "shop" }], copies)).not.toThrow();
 });
 
-test("a network's policy with named ports is stored so that release 0.3.0 enforces its other ports", async () => {
+test("a network's policy keeps its named ports", async () => {
   const { store, registry, clock, listed } = await open();
   const spec = {
     ingress: [{ ports: [{ port: "http" }, { port: 22 }] }, {}],
@@ -157,10 +157,4 @@ test("a network's policy with named ports is stored so that release 0.3.0 enforc
   const policy = policyShape.parse({ ...type, metadata: { name: "web", namespace: "shop" }, spec });
   await new NetworkPolicyWriter({ store, registry, clock }).put([policy]);
   expect(await listed()).toEqual([policy]);
-  const [record] = (await store.range(networkPoliciesPrefix)).items;
-  expect(JSON.parse(Buffer.from(record?.value ?? []).toString()).spec).toEqual({
-    policyTypes: both,
-    ingress: [{ ports: [{ port: 22 }] }, {}],
-    egress: [],
-  });
 });

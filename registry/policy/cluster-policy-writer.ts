@@ -3,7 +3,7 @@
  * writes the difference, so it also repairs a restored store.
  *
  * All writes of a call take effect together (policy-change.ts). Agents keep the cluster's pods closed until its own key
- * exists. That key is a write of its own, the last one, because servers of earlier releases hold nothing back.
+ * exists. That key is a write of its own, the last one.
  */
 import {
   closedRead,

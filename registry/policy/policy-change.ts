@@ -119,7 +119,7 @@ async function stage(store: Store, id: string, writes: readonly PolicyWrite[]): 
   return [{ key: first.key, exists: true }];
 }
 
-/** Deletions come last, for the agents of servers of earlier releases, which hold nothing back. */
+/** Returns the staged writes, with the deletions last. */
 async function readStaged(store: Store, id: string): Promise<readonly Write[]> {
   const prefix = stagedPrefix(id);
   const puts: Write[] = [];

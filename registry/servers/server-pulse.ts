@@ -75,10 +75,7 @@ export class ServerPulse {
     await this.#renewals.caughtUp();
   }
 
-  /**
-   * True if records may rely on this pulse. Servers of earlier releases have no reaper, so records keep their short leases
-   * while such a server runs.
-   */
+  /** True if records may rely on this pulse. A server without a pulse has no reaper, so records then keep their short leases. */
   get holdsRecords(): boolean {
     return this.#renewedAtMs !== undefined && this.#options.registry.servers().every(({ pulse }) => pulse);
   }

@@ -28,7 +28,7 @@ export interface ServerRecord {
   /** Absent for release 0.2.0. */
   readonly capabilities?: readonly string[];
   readonly startedAtMs: number;
-  /** Id of the process's pulse; absent on an embedded store and before release 0.7.0. */
+  /** Id of the process's pulse; absent on an embedded store. */
   readonly pulse?: string;
 }
 

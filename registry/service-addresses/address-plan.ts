@@ -35,7 +35,7 @@ export interface AssignedOffset {
   readonly offset: number;
   /** The service is gone since this time; its address stays reserved for a while. */
   readonly goneAtMs?: number | undefined;
-  /** The identity of the service's tenant. Release 0.9.0 ignores it, and writes none. */
+  /** The identity of the service's tenant. Absent in records of 0.9.0. */
   readonly tenant?: string | undefined;
 }
 

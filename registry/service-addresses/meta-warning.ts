@@ -1,7 +1,4 @@
-/**
- * Names metadata `heddle-virtual…` that has no effect. Pure. Other spellings of `true` are not accepted in its place,
- * because servers of earlier releases would take the address away again.
- */
+/** Names metadata `heddle-virtual…` that has no effect, such as another spelling of `true`. Pure. */
 import { metaKeys } from "./balanced-service.ts";
 
 const known: readonly string[] = Object.values(metaKeys);

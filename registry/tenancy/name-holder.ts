@@ -5,7 +5,7 @@
  *
  * A record is written at the first instance, so it exists when the last one goes, whether or not a server runs this work then.
  * A sweep marks the records without an instance, and the holding time counts from the revision of that mark, in running time.
- * Releases before 0.10.0 ignore the records, and backups lack them.
+ * Backups lack the records.
  *
  * Cost: one write per new name. A deployment between two sweeps writes nothing.
  */

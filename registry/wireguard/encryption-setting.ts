@@ -4,7 +4,7 @@
  */
 import { putRecord, type Write } from "../../store/index.ts";
 
-/** Below `trust/`, so that complete backups contain it, also those that a server of an earlier release writes. */
+/** Below `trust/`, so that complete backups contain it. */
 export const encryptionKey = "trust/encryption";
 
 export type EncryptionSetting = "on" | "off" | "unset";

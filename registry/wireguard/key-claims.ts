@@ -5,7 +5,7 @@
  * `wireguard-keys/<key>` names the node that last claimed the key, and is written in one transaction with that node's
  * record. So one of two concurrent claims fails, at any server. An entry counts only while the record still has the key.
  *
- * Earlier releases write no entries, so the catalog in memory is searched too. Cost: two or three reads for a new key,
+ * A key that an earlier release stored has no entry, so the catalog in memory is searched too. Cost: two or three reads for a new key,
  * and one pass over the nodes per `catalogAgeMaxMs`.
  */
 import type { Clock } from "../../base/clock/index.ts";

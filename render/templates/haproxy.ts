@@ -36,7 +36,8 @@ export function haproxy(
           `  server ${hostPort.replaceAll(/[[\]]/g, "")} ${hostPort} check weight ${weight}`,
       );
       return [
-        `frontend ${frontendName(name, text)}`,
+        // HAProxy 3.3 and later refuse a frontend with the name of a backend.
+        `frontend heddle:${name}`,
         "  mode http",
         // Otherwise a reload closes connections on which a client is about to send a request.
         "  option idle-close-on-response",
@@ -52,15 +53,6 @@ export function haproxy(
     });
     return withSection(text, parts.flat().join("\n"));
   };
-}
-
-/**
- * HAProxy 3.3 and later refuse a frontend with the name of a backend. The backend has the plain name, because rules refer to it.
- * A frontend keeps that name from earlier releases while the operator's rules need it, as in `fe_conn(web)`.
- */
-function frontendName(name: string, text: string): string {
-  const references = text.matchAll(/^[^#\n]*/gm).flatMap(([code]) => code.matchAll(/\bfe_\w+\(([\w.-]+)\)/g));
-  return references.some((match) => match[1] === name) ? name : `heddle:${name}`;
 }
 
 /** Replaces the section, or appends it, with the line endings of the file. @throws RENDER_SECTION_BROKEN */

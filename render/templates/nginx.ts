@@ -48,34 +48,16 @@ function zoneMebibytes(servers: number): number {
   return 1 + Math.ceil(servers / 512);
 }
 
-export interface DefaultServerOptions<Result> {
-  /** The text of the file before this rendering. */
-  readonly previous: string;
-  readonly publish: (text: string) => Promise<Result>;
-  readonly warn: (message: string) => void;
-}
-
-/**
- * Publishes the text, and explains a conflict with another default server. If the previous file already shared that port, as
- * earlier releases did, it goes on sharing it: the operator's own sites may depend on its upstreams. @throws as `publish`
- */
-export async function publishNginx<Result>(
-  text: string,
-  options: DefaultServerOptions<Result>,
-): Promise<Result> {
+/** Publishes the file, and explains a conflict with another default server. @throws as `publish` */
+export async function publishNginx<Result>(text: string, publish: () => Promise<Result>): Promise<Result> {
   try {
-    return await options.publish(text);
+    return await publish();
   } catch (cause) {
     if (!isFabricError(cause, "RENDER_CHECK_FAILED")) throw cause;
     const [, port, place] =
       /duplicate default server for \S+:(\d+) in (\S+)/.exec(String(cause.details["output"])) ?? [];
-    const listen = new RegExp(`^( {2}listen (?:\\S+:)?${port}) default_server;$`, "gm");
-    const lines = [...text.matchAll(listen)];
-    if (lines.length === 0) throw cause;
+    if (!new RegExp(`^ {2}listen (?:\\S+:)?${port} default_server;$`, "m").test(text)) throw cause;
     const message = `serve port ${port}: another site is its default_server (conflict at ${place}); disable that site, or name another port`;
-    if (!lines.some(([, line]) => options.previous.includes(`\n${line};\n`)))
-      throw new FabricError("RENDER_CHECK_FAILED", message, { cause, details: cause.details });
-    options.warn(message);
-    return publishNginx(text.replace(listen, "$1;"), options);
+    throw new FabricError("RENDER_CHECK_FAILED", message, { cause, details: cause.details });
   }
 }

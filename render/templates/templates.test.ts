@@ -46,14 +46,9 @@ describe("haproxy()", () => {
     expect(withSection(saved(withSection(own, "a\nb")), "c\nd")).toBe(saved(withSection(own, "c\nd")));
   });
 
-  test("keeps the name of the backend, and that of a frontend to which a rule refers", async () => {
-    const sections = async (own: string) =>
-      String(await haproxy(web, {}, () => own)(fabricOf([]))).match(/^(?:front|back)end .*/gm);
-    expect(await sections("  use_backend web # fe_conn(web)\n")).toEqual([
-      "frontend heddle:web",
-      "backend web",
-    ]);
-    expect(await sections("  acl full fe_conn(web) gt 9\n")).toEqual(["frontend web", "backend web"]);
+  test("gives the service's name to the backend, and another one to the frontend", async () => {
+    const text = String(await haproxy(web, {}, () => undefined)(fabricOf([])));
+    expect(text.match(/^(?:front|back)end .*/gm)).toEqual(["frontend heddle:web", "backend web"]);
   });
 
   test("refuses half a section", () => {

@@ -94,12 +94,12 @@ export function linkContract(name: string, open: OpenKernels): void {
         {
           op: "link.change",
           link: "hd1",
-          change: { masterIndex: "br7", suppressesNeighbours: true, hairpin: true },
+          change: { masterIndex: "br7", hairpin: true },
         },
       ]);
-      expect(await host.link("hd1")).toMatchObject({ suppressesNeighbours: true, hairpin: true });
+      expect(await host.link("hd1")).toMatchObject({ hairpin: true });
       await applyAll(host, [{ op: "link.change", link: "hd1", change: { masterIndex: 0 } }]);
-      expect((await host.link("hd1"))?.suppressesNeighbours).toBeUndefined();
+      expect((await host.link("hd1"))?.hairpin).toBeUndefined();
     });
 
     test("a repeated change of a link has no further effect", async () => {

@@ -174,7 +174,7 @@ test("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   expect(readFileSync(file, "utf8").match(/^ {2}server 127/gm)).toHaveLength(3);
 });
 
-test("nginx: names another default server of the port, and shares a port that the previous file shared", async () => {
+test("nginx: names another default server of the port", async () => {
   const check = `${nginxCommand("shared").join(" ")} -t`;
   const site = node.path("shared/stock.conf", "server { listen 8082 default_server; }\n");
   const file = node.path("shared/port.conf");
@@ -185,9 +185,6 @@ test("nginx: names another default server of the port, and shares a port that th
     );
   const conflict = expect.stringMatching(/port 8082: another site is its default_server.*stock\.conf/);
   expect(once()).toMatchObject({ status: 1, stderr: conflict });
-  writeFileSync(file, "server {\n  listen 8082;\n}\n");
-  expect(once()).toMatchObject({ status: 0, stderr: conflict });
-  expect(readFileSync(file, "utf8")).toMatch(/127\.0\.3\.1:7000.*listen 8082;/s);
   rmSync(site);
   expect(once().status).toBe(0);
   expect(readFileSync(file, "utf8")).toContain("listen 8082 default_server;");

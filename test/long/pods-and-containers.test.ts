@@ -6,7 +6,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
-import type { ProcessStatus } from "../../api/index.ts";
 import { Datagrams } from "../lab/datagrams.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -38,8 +37,6 @@ const inside = (matchLabels: object, podSelector?: object) => ({
   podSelector,
 });
 const heddle = (...args: readonly string[]) => h1.tryRun(h1.heddle(...args));
-const _rowsOf = (host: Host, command: readonly string[]) =>
-  (JSON.parse(host.tryRun(command).stdout) as ProcessStatus).components;
 const row = (host: Host, name: string) => componentsOf(host).find((each) => each.name === name);
 
 function listening(attached: Attached): Attached {

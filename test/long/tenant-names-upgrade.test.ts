@@ -1,5 +1,6 @@
-/** The names and ports of a tenant through an upgrade from the previous release, and a rollback. */
+/** The names, ports and tokens of a tenant through an upgrade from the previous release, and a rollback. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { tenantTemplate } from "../../registry/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
@@ -71,6 +72,43 @@ test("an upgrade keeps the container's ports and the tenant's name", async () =>
   expect(api("catalog/service/db")).not.toContain("24229");
   expect(h1.run(["nft", "list", "ruleset"])).toMatch(/tcp dport 24229 dnat/);
   await expect.poll(db).toMatch(/^10\.61\./);
+});
+
+test("the tokens that this release creates have the same rights at an agent and a server of the previous one", async () => {
+  const create = (...options: readonly string[]) =>
+    (fabric.ask(h1, "tenant", "token", "create", "--tenant", "physics", ...options) as { secret: string })
+      .secret;
+  const Rules = 'service_prefix "physics-" { policy = "read" } key_prefix "physics/" { policy = "deny" }';
+  const policy: object = JSON.parse(api("acl/policy", { Name: "narrow", Rules }));
+  const TemplatedPolicies = [{ TemplateName: tenantTemplate, TemplateVariables: { Name: "physics" } }];
+  const narrowed: string = JSON.parse(api("acl/token", { Policies: [policy], TemplatedPolicies })).SecretID;
+  const secrets = [create(), create("--read-only"), narrowed];
+  api("kv/physics/a", {});
+  const statusOf = (secret: string, method: string, path: string) => {
+    const request = ["--oauth2-bearer", secret, `-X${method}`, `http://127.0.0.1:8500/v1/${path}`];
+    const body = method === "PUT" ? ["-d", '{"Name":"physics-web"}'] : [];
+    return Number(h1.run(["curl", "-so/dev/null", "-w%{http_code}", ...body, ...request]));
+  };
+  const rights = () =>
+    secrets.map((secret) => [
+      statusOf(secret, "GET", "kv/physics/a"),
+      statusOf(secret, "PUT", "kv/physics/a"),
+      statusOf(secret, "PUT", "agent/service/register"),
+    ]);
+  const expected = [
+    [200, 200, 200],
+    [200, 403, 403],
+    [403, 403, 403],
+  ];
+  expect(rights()).toEqual(expected);
+  await restart("agent", programOf(previous));
+  expect(rights()).toEqual(expected);
+  await restart("server", programOf(previous));
+  // A new agent has no rights in its cache.
+  await restart("agent", programOf(previous));
+  expect(rights()).toEqual(expected);
+  await restart("server");
+  await restart("agent");
 });
 
 test("the name stays the tenant's without an instance, also after a rollback", async () => {

@@ -16,16 +16,12 @@ export const hostProblems = {
   "host-ipsec": {},
   /** A range of Heddle overlaps addresses that the host uses. */
   "host-address-range": {},
-  /** A firewall drops or untracks packets that Heddle needs, or has too wide a rule of an earlier release. */
+  /** A firewall drops or untracks packets that Heddle needs, or admits them ahead of a list of blocked addresses. */
   "host-firewall": {},
   /** A rule of another program takes the containers' DNS queries. */
   "host-dns-redirect": {},
   /** A rule of another program changes the source of traffic between containers. */
   "host-masquerade": {},
-  /** On a node of release 0.9.0, the fast path takes packets past a rate limit of the host's firewall. Later releases step aside instead. */
-  "host-rate-limits": {},
-  /** An earlier release has made the host a router for other machines. */
-  "host-forwarding": {},
   /** Another program has a port on which Heddle listens. */
   "host-ports": {},
   /** systemd-resolved has no name server but the host itself. */

@@ -82,7 +82,6 @@ export const hostWatchPart = agentPart({
     const arriving = (): Partial<HostUses> => Object.assign({}, ...shares.map((share) => share()));
     const uses = () => ({
       ...arriving(),
-      unmarkedForwarding: dataplane.reconciler.unmarkedForwarding,
       ...(server?.replication.member && { runsEtcd: true }),
       ...(probes && { probes: probes.findings }),
       ...agentUses({

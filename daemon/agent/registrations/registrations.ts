@@ -26,7 +26,6 @@ import { aliasSource } from "./aliases.ts";
 import { defendedRegistrations } from "./defended-registrations.ts";
 import { DefinitionFolder } from "./definition-folder.ts";
 import type { Subject } from "./plan-definitions.ts";
-import { removePlantedRecords } from "./planted-records.ts";
 
 export interface RegistrationsOptions {
   readonly limits?: ProcessLimits["registrations"];
@@ -77,9 +76,6 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     onJournalError: (error) => log.error({ error }, "write the status of a check to the journal"),
   });
   for (const { summary } of unusableComponents(state)) log.error({}, summary);
-  await removePlantedRecords(state, log).catch((error: unknown) =>
-    log.error({ error }, "remove reserved registrations"),
-  );
   const sink: StatusSink = {
     report: (checkId, status, output) => state.setStatus(checkId, status, output),
     deregister: (serviceId) => {

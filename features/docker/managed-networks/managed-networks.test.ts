@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import type { EngineNetwork } from "../../../plugins/index.ts";
-import { MemoryStore, putRecord } from "../../../store/index.ts";
+import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ManagedNetworks, managedNetworkLimits } from "./managed-networks.ts";
 import { readManaged, writeManaged } from "./record.ts";
@@ -147,14 +147,6 @@ test("the row has the plugin for Swarm until it is known to be gone, also while 
   state.isRunning = true;
   managed.noteEngine("networks");
   await expect.poll(() => managed.rows()).toEqual([]);
-});
-
-test("the note of Swarm's parts outlasts an agent of 0.9.0 that rewrites its own", async () => {
-  const { journal } = open();
-  const socketPath = "/run/docker.sock";
-  await writeManaged(journal, { socketPath, names: [], ofSwarm: ["heddle-config-shop"] });
-  await journal.txn({ success: [putRecord("docker-managed-networks", { socketPath, names: [] })] });
-  expect((await readManaged(journal))?.ofSwarm).toEqual(["heddle-config-shop"]);
 });
 
 test("an engine that has restarted during a pass is judged only after the next one", async () => {

@@ -3,7 +3,7 @@ import { readJson } from "../../../daemon/agent/index.ts";
 import { putRecord, type Store } from "../../../store/index.ts";
 
 const key = "docker-managed-networks";
-/** Release 0.9.0 rewrites the other record without the fields that it does not know. */
+/** Holds `ofSwarm`. The previous release reads it only here. */
 const swarmKey = "docker-swarm-parts";
 
 export interface ManagedRecord {

@@ -41,11 +41,6 @@ test("askManagers() finds a manager at another address, and believes no manager 
 
 test.each([
   ["is down", unreached("disconnected"), "silent"],
-  [
-    "has an earlier release",
-    new FabricError("CONTROL_PROTOCOL", "read a message: another format"),
-    "unmanaged",
-  ],
   ["must not be asked by this tenant", unreached("tenant"), "forbidden"],
 ])("askManagers() tells whether to wait for a manager that %s", async (_, error, kind) => {
   expect(await ask("10.0.0.1", { n1: [error] })).toMatchObject({ kind });

@@ -75,8 +75,8 @@ export async function askManagers(
       const networks = await askManager(fabric, name, names, managers);
       if (networks) return { kind: "known", networks };
     } catch (error) {
-      if (isUnreached(error, "tenant")) isForbidden = true;
-      else if (known.length > 0 && !isOfEarlierRelease(error)) reason = faultOf(error).summary;
+      if (isOfOtherTenant(error)) isForbidden = true;
+      else if (known.length > 0) reason = faultOf(error).summary;
     }
   }
   if (reason !== undefined) return { kind: "silent", reason };
@@ -113,10 +113,6 @@ async function askPatiently({ ask, clock }: Askable, node: string, json: string)
   }
 }
 
-function isOfEarlierRelease(error: unknown): boolean {
-  return isFabricError(error, "CONTROL_PROTOCOL") || isUnreached(error, "older");
-}
-
-function isUnreached(error: unknown, reason: "older" | "tenant"): boolean {
-  return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === reason;
+function isOfOtherTenant(error: unknown): boolean {
+  return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === "tenant";
 }

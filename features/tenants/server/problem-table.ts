@@ -228,8 +228,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "host-firewall": node("the host's firewall may drop packets of containers"),
   "host-dns-redirect": node("containers may not resolve the names of the fabric"),
   "host-masquerade": node("traffic between containers may arrive with another source address"),
-  "host-rate-limits": nothing,
-  "host-forwarding": nothing,
   "host-ports": nothing,
   "host-resolver": noOutsideNames,
   "host-engine-dns": nothing,

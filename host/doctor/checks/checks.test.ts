@@ -148,11 +148,6 @@ describe("the checks", () => {
       /^address range: range 240\.72\.0\.0\/16 of service addresses overlaps the route to 240\.72\.8\.0\/24.* \| heddle server --service-range 240\.73\.0\.0\/16 fd72/,
     ],
     [
-      "the file of an earlier fix that makes the host a router",
-      { files: { "/etc/sysctl.d/99-zz-heddle.conf": "net.ipv4.ip_forward = 1\n" } },
-      /^forwarding: .* makes this host a router .* \| delete the file, and reboot /,
-    ],
-    [
       "another program on port 8500",
       { outputs: { "ss ": 'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("consul",pid=7,fd=4))' } },
       /^ports: consul \(process 7\) has 127\.0\.0\.1:8500.* \| heddle up --http 127\.0\.0\.1:8510$/,

@@ -22,7 +22,6 @@ import {
 } from "../../firewalls/filter/required-flows.ts";
 import { type Blocked, distinct, type Firewall } from "../../firewalls/firewall.ts";
 import { firewalld } from "../../firewalls/firewalld.ts";
-import { formerRules, ufwRulesFile } from "../../firewalls/former-rules.ts";
 import { iptables, iptablesCommand } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
@@ -36,9 +35,7 @@ const firewalls: readonly Firewall[] = [firewalld, ufw, iptables, nftables];
 /** Maximum number of source ranges of one table that are tried as clients of a public address. */
 const clientRangesMax = 64;
 
-export interface FirewallFacts extends ReadFilters, HostLinks {
-  readonly ufwRules?: string | undefined;
-}
+export type FirewallFacts = ReadFilters & HostLinks;
 
 export const firewall: Check<FirewallFacts> = {
   name: "firewall",
@@ -46,14 +43,10 @@ export const firewall: Check<FirewallFacts> = {
   needsRoot: true,
   read: async (host, uses) => ({
     ...(await readFilters(host)),
-    ufwRules: host.read(ufwRulesFile),
     ...(await readLinks(host, uses)),
   }),
   whyPartial: ({ unread }) => (unread.length > 0 ? `${unread.join(" and ")} could not be listed` : undefined),
-  judge: ({ filters, ufwRules, ...links }, uses) => {
-    // Their removal changes what is blocked, and the numbers of the rules.
-    const former = formerRules(filters, ufwRules);
-    if (former.length > 0) return former;
+  judge: ({ filters, ...links }, uses) => {
     const flows = requiredFlows(uses, links).filter((flow) => !followsLimit(filters, flow, uses));
     const blocked = flows.flatMap((flow): Blocked[] =>
       filters.flatMap((filter) => {

@@ -7,7 +7,6 @@ import { containerProbes, routingRule } from "./container-probes.ts";
 import { disk } from "./disk.ts";
 import { engineDns } from "./engine-dns.ts";
 import { firewall } from "./firewall.ts";
-import { forwarding } from "./forwarding.ts";
 import { ipsec } from "./ipsec.ts";
 import { kernelModules } from "./kernel-modules.ts";
 import { nameLoop } from "./name-loop.ts";
@@ -30,7 +29,6 @@ export const checks: readonly Check<any>[] = [
   firewall,
   dnsRedirect,
   masquerade,
-  forwarding,
   ports,
   nameLoop,
   engineDns,

@@ -3,7 +3,7 @@
  * families. Docker does not repeat its calls, so the options and the ports are read from the engine's API.
  *
  * Always holds: a review only narrows ports, and leaves correct ones as they are. It runs after every start of the agent,
- * because an earlier release may have run in between.
+ * because the journal does not say which ports were reviewed.
  *
  * Cost: one inspection per network, and one per container with a port at a wildcard.
  */

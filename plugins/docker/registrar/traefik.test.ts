@@ -161,7 +161,7 @@ test("the container's own name in the address of forwardauth becomes one that a 
   expect(tagOf("http://other/")).toBe(`${key}=http://other/`);
 });
 
-test("the default service has both providers' names, and routers keep the one that they had in 0.6.0", () => {
+test("the default service has both providers' names, and routers use that of Heddle", () => {
   expect(plan({ ...enabled, ...router }).routing).toEqual([
     [
       "traefik.http.routers.web.rule=Host(`a`)",

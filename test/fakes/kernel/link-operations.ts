@@ -95,7 +95,7 @@ function inventedMac(ns: MemoryNamespace, name: string): Mac {
 
 export function changeLink(ns: MemoryNamespace, op: LinkChangeOperation, find: FindNamespace): void {
   const link = findLink(ns, op.link, op);
-  const { name, mac, mtu, up, masterIndex, alias, netns, local, suppressesNeighbours, hairpin } = op.change;
+  const { name, mac, mtu, up, masterIndex, alias, netns, local, hairpin } = op.change;
   if (local !== undefined) changeLocal(link, local, op);
   if (masterIndex !== undefined && masterIndex !== 0) findLink(ns, masterIndex, op);
   if (mtu !== undefined && mtu < mtuMin) throw refuse(op, "EINVAL", "mtu less than device minimum");
@@ -107,8 +107,7 @@ export function changeLink(ns: MemoryNamespace, op: LinkChangeOperation, find: F
   if (mac !== undefined) link.mac = mac;
   if (mtu !== undefined) link.mtu = mtu;
   if (masterIndex !== undefined) enslave(link, masterIndex, op);
-  if (suppressesNeighbours !== undefined) setPortFlag(link, "suppressesNeighbours", suppressesNeighbours, op);
-  if (hairpin !== undefined) setPortFlag(link, "hairpin", hairpin, op);
+  if (hairpin !== undefined) setHairpin(link, hairpin, op);
   if (alias === "") delete link.alias;
   else if (alias !== undefined) link.alias = alias;
   if (up !== undefined) setUp(link, up);
@@ -124,15 +123,10 @@ function changeLocal(link: MemoryLink, local: Ip, op: KernelOperation): void {
 
 type LinkChangeOperation = KernelOperation & { readonly op: "link.change" };
 
-function setPortFlag(
-  link: MemoryLink,
-  flag: "suppressesNeighbours" | "hairpin",
-  isOn: boolean,
-  op: KernelOperation,
-): void {
+function setHairpin(link: MemoryLink, isOn: boolean, op: KernelOperation): void {
   if (link.masterIndex === undefined) throw refuse(op, "EINVAL");
-  if (isOn) link[flag] = true;
-  else delete link[flag];
+  if (isOn) link.hairpin = true;
+  else delete link.hairpin;
 }
 
 function enslave(link: MemoryLink, master: LinkChange["masterIndex"] & {}, op: KernelOperation): void {
@@ -147,7 +141,6 @@ function enslave(link: MemoryLink, master: LinkChange["masterIndex"] & {}, op: K
 
 function leaveBridge(link: MemoryLink): void {
   delete link.masterIndex;
-  delete link.suppressesNeighbours;
   delete link.hairpin;
 }
 

@@ -29,7 +29,6 @@ export interface MemoryLink {
   mtu: number;
   up: boolean;
   masterIndex?: number;
-  suppressesNeighbours?: true;
   hairpin?: true;
   alias?: string;
   detail: Exclude<LinkDetail, { kind: "veth" }> | { readonly kind: "veth" };
@@ -121,7 +120,6 @@ export function viewOf(link: MemoryLink): Link {
     up: link.up,
     ...(link.masterIndex === undefined ? {} : { masterIndex: link.masterIndex }),
     ...(link.hairpin ? { hairpin: true } : {}),
-    ...(link.suppressesNeighbours ? { suppressesNeighbours: true } : {}),
     ...(link.alias === undefined ? {} : { alias: link.alias }),
     settings: settingsOf(link.namespace, link.name),
     detail,

@@ -153,6 +153,7 @@ test("a server cannot join under the name of an ephemeral node until that node i
     address: "192.0.2.7",
     isProbe: false,
     publicAddress: "",
+    version: "",
     greeting: "",
     claim: "c",
   };

@@ -196,15 +196,25 @@ export class DebianMachine {
     return path;
   }
 
-  /** Command prefix that enters all namespaces of PID 1, the only child of unshare. */
-  get #enter(): readonly string[] {
+  /** Starts a program of the real machine in a network namespace of this one, such as that of a container. */
+  startIn(namespaceFile: string, command: readonly string[]): Background {
+    return this.host.start(["nsenter", `--net=/proc/${this.#init}/root${namespaceFile}`, ...command]);
+  }
+
+  /** The process id of PID 1, the only child of unshare. */
+  get #init(): string {
     const pid = this.#process?.pid ?? 0;
     const [first = ""] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
     if (first === "") throw new Error("Debian has not started");
+    return first;
+  }
+
+  /** Command prefix that enters all namespaces of PID 1. */
+  get #enter(): readonly string[] {
     return [
       "nsenter",
       "--target",
-      first,
+      this.#init,
       "--all",
       "--root",
       "--wd",

@@ -1,24 +1,20 @@
 /**
- * This build beside the earlier releases, under continuous traffic: upgrades in each order, the rollback of
- * docs/operations/upgrade.md with the way back from each newer feature, and features that some host lacks.
- * The agents of the suite run the fast path wherever the kernel has it.
+ * This build beside the previous release, under continuous traffic: upgrades in each order, the plain downgrade of
+ * docs/operations/upgrade.md, and the finish. The agents of the suite run the fast path wherever the kernel has it.
  */
-import { existsSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFailed, test } from "vitest";
+import type { FabricStatus } from "../../api/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
-import { commandPoll } from "../lab/heddle.ts";
-import { askApi, componentsOf } from "../lab/local-api.ts";
+import { askApi } from "../lab/local-api.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
-import { type EarlierRelease, earlierRelease, previous } from "../lab/releases.ts";
-import { letEverybodyReadNames } from "../lab/twin-tenants.ts";
+import { previous, programOf } from "../lab/releases.ts";
 
-const first = earlierRelease("0.1.0");
-const second = earlierRelease("0.2.0");
-const backendsOfFirst = ["auto", "direct", "vxlan"];
-const allBackends = [...backendsOfFirst, "bgp", "bridge", "wireguard"];
+const allBackends = ["auto", "direct", "vxlan", "bgp", "bridge", "wireguard", "encrypted"];
+const poll = { interval: 250, timeout: 60_000 };
 
 let fabric: MixedFabric;
 /** Streams that must lose nothing, and streams that a policy closes. */
@@ -31,19 +27,14 @@ afterEach(async () => {
   await fabric.dispose();
 });
 
-/** Starts a fabric with one network per backend or "encrypted", named after it, and a stream per network and family. */
-async function start(
-  release: Release,
-  backends: readonly string[],
-  options: { ipv4Only?: true; store?: "etcd"; isPublic?: true; hasAcls?: true } = {},
-) {
-  fabric = new MixedFabric(release, options.store);
+/** Starts a fabric of the previous release with one network per backend or "encrypted", named after it, and a stream per network and family. */
+async function start(backends: readonly string[], options: { store?: "etcd"; hasAcls?: true } = {}) {
+  fabric = new MixedFabric(previous, options.store);
   onTestFailed(() => void process.stderr.write(fabric.logs()));
-  if (options.isPublic) fabric.makePublic();
   await fabric.startServers(...(options.hasAcls ? ["--acl", "deny"] : []));
   if (options.hasAcls) letEverybodyUseCatalog();
   for (const [i, backend] of backends.entries()) {
-    const pools = [`10.${90 + i}.0.0/16`, ...(options.ipv4Only ? [] : [`fd9${i}::/64`])];
+    const pools = [`10.${90 + i}.0.0/16`, `fd9${i}::/64`];
     const kind = backend === "encrypted" ? ["--encrypt"] : ["--backend", backend];
     fabric.heddle("s1", "network", "create", backend, ...kind, "--pool", ...pools);
   }
@@ -148,347 +139,149 @@ async function expectNewContainersTalk(network: string): Promise<void> {
   await reaches(await fabric.attach("h1", network), await fabric.attach("h2", network));
 }
 
-/** Waits until the row `releases` of the host's status has this state and text. */
-async function reports(name: HostName, state: string, text: string): Promise<void> {
-  const expected = { state, summary: expect.stringContaining(text) };
-  await expect.poll(() => fabric.component(name, "releases"), { interval: 250 }).toMatchObject(expected);
-}
+type Check = () => Promise<void>;
 
-function versions(): Readonly<Record<string, string | undefined>> {
-  const nodes = askApi<{ name: string; version?: string }[]>(fabric.host("s1"), "nodes");
-  return Object.fromEntries(nodes.map(({ name, version }) => [name, version]));
-}
-
-/**
- * Upgrades all hosts, and turns on the features of the next release. If it has any, the rollback must be refused with steps
- * after which it is accepted, first on one node and then on all hosts.
- */
-async function upgradeAndRollBack(
-  release: EarlierRelease,
-  order: string,
-  checks: readonly ((step: string) => Promise<void>)[] = [],
-) {
-  const step = async (name: HostName, to: Release, ...options: readonly string[]) => {
-    await fabric.install(name, to, ...options);
-    for (const check of checks) await check(`${name} ${to === current ? "up" : "back"}`);
-    await expectUndisturbed(`${name} to ${to.version}`);
-  };
-  for (const name of order.split(" ") as HostName[]) await step(name, current);
-  await expect.poll(versions).toEqual({ h1: current.version, h2: current.version });
-  await reports("h1", "ok", current.version);
-  await expectNewContainersTalk("auto");
-  for (const name of [...fabric.agents, ...fabric.servers])
-    await step(name, release, "--rollback", release.version);
-  await expectNewContainersTalk("auto");
-  expect(await fabric.purge("h2", release)).toEqual([]);
-}
-
-/** Upgrades only h2, rolls it back and purges it. */
-async function thereAndBack(earlier: Release, check: (isBack: boolean) => Promise<void>): Promise<void> {
-  for (const release of [current, earlier]) {
-    const isBack = release === earlier;
-    await fabric.install("h2", release, ...(isBack ? ["--rollback", earlier.version] : []));
-    await check(isBack);
-    await expectUndisturbed(`h2 to ${release.version}`);
+async function install(order: string, release: Release, checks: readonly Check[] = []): Promise<void> {
+  for (const name of order.split(" ") as HostName[]) {
+    await fabric.install(name, release);
+    for (const check of checks) await check();
+    await expectUndisturbed(`${name} to ${release.version}`);
   }
-  expect(await fabric.purge("h2", earlier)).toEqual([]);
 }
 
-describe("an upgrade and its rollback lose no packet", () => {
-  test("from 0.5.0 with a policy and a service address, and its address on loopback goes and comes back", async () => {
-    const earlier = earlierRelease("0.5.0");
-    await start(earlier, ["auto", "vxlan"]);
-    const loopback = async () => {
-      const hasAddress = () => fabric.host("h1").run(["ip", "address", "show", "lo"]).includes("169.254.1.1");
-      await expect.poll(() => hasAddress() === (versions()["h1"] === earlier.version)).toBe(true);
-    };
-    await upgradeAndRollBack(earlier, "s1 h1 h2", [await addPolicy(), await addService(), loopback]);
-  });
+function problems(name: HostName = "s1"): string[] {
+  return askApi<FabricStatus>(fabric.host(name), "status/fabric").problems.map(({ code }) => code);
+}
 
-  test("from 0.4.0 with an encrypted network, whose policy rules have other priorities", async () => {
-    const earlier = earlierRelease("0.4.0");
-    await start(earlier, ["auto", "vxlan", "encrypted"]);
-    const rules = async () => {
-      const isEarlier = versions()["h2"] === earlier.version;
-      await expect
-        .poll(() => fabric.host("h2").run(["ip", "rule"]))
-        .toContain(`${isEarlier ? 7271 : 7270}:\tfrom 10.92.0.0/16 lookup 7372`);
-    };
-    await upgradeAndRollBack(earlier, "s1 h1 h2", [rules]);
-  });
+const finish = (...options: readonly string[]) => fabric.tryHeddle("s1", "upgrade", "finish", ...options);
+const backups = () => readdirSync(fabric.host("s1").dataDir).filter((name) => name.endsWith(".backup"));
 
-  test("from 0.3.0 with two servers and a public address of a service, and the status of the fabric raises no alarm", async () => {
-    const earlier = earlierRelease("0.3.0");
-    await start(earlier, ["auto"], { ipv4Only: true, store: "etcd" });
-    fabric.newServerOptions = ["--public-range", "10.77.1.200/30"];
-    const shows = (name: HostName, expected: object) =>
-      expect
-        .poll(() => JSON.parse(fabric.tryHeddle(name, "status", "--fabric", "--json").stdout), {
-          ...commandPoll,
-          timeout: 30_000,
-        })
-        .toMatchObject({ problems: [], ...expected });
-    const well = { state: "ok", servers: [{ state: "present" }, { state: "present" }] };
-    const unobserved = { state: "unobserved" };
-    const status = async (step: string) => {
-      if (step === "h1 up") await shows("h1", { state: "unknown" });
-      if (step === "s1 up") await shows("s1", { ...well, nodes: [{ version: current.version }, unobserved] });
-      if (step === "s2 up") await shows("h1", { ...well, nodes: [{ state: "ok" }, unobserved] });
-      if (step === "s1 back") await shows("s2", { ...well, nodes: [unobserved, unobserved] });
-    };
-    await upgradeAndRollBack(earlier, "h1 s1 s2 h2", [status]);
-  });
+/** Runs a server of the previous release on the store of s1, which must refuse to start. */
+async function expectPreviousRefuses(...options: readonly string[]): Promise<void> {
+  const host = fabric.host("s1");
+  const directories = ["--run-dir", host.runDir, "--data-dir", host.dataDir];
+  const refused = await host.runAsync([programOf(previous), "server", ...directories, ...options]);
+  expect(refused).toMatchObject({ status: 1, stderr: expect.stringContaining("STORE_SCHEMA_NEWER") });
+}
 
-  test("from 0.1.0 without any tunnel, on one node", async () => {
-    await start(first, ["auto"], { ipv4Only: true });
-    await thereAndBack(first, () => expectNewContainersTalk("auto"));
-  });
-
-  test("from 0.1.0 with its backends, and the server between the agents", async () => {
-    await start(first, backendsOfFirst);
-    await upgradeAndRollBack(first, "h1 s1 h2");
-  });
-
-  test("from 0.6.0", async () => {
-    const earlier = earlierRelease("0.6.0");
-    await start(earlier, ["auto"]);
-    await upgradeAndRollBack(earlier, "s1 h1 h2");
-  });
-
-  // Only the changes from and to 0.2.0 restart BIRD.
-  test("from 0.2.0 with all backends, a policy and a service address", async () => {
-    await start(second, allBackends);
-    await upgradeAndRollBack(second, "s1 h1 h2", [await addPolicy(), await addService()]);
-  });
-
-  test("from the previous release with all backends, a policy, a service address and the fence", async () => {
-    await start(previous, allBackends, { hasAcls: true });
+describe("an upgrade and a plain downgrade lose no packet", () => {
+  test("with all backends, a policy, a service address and the fence", async () => {
+    await start(allBackends, { hasAcls: true });
     const fence = async () => {
       const hasFence = () => fabric.host("h2").run(["nft", "list", "ruleset"]).includes("set node_lease");
       await expect.poll(hasFence).toBe(true);
     };
-    await upgradeAndRollBack(previous, "s1 h1 h2", [await addPolicy(), await addService(), fence]);
+    const checks = [await addPolicy(), await addService(), fence];
+    await install("s1 h1 h2", current, checks);
+    await expectNewContainersTalk("auto");
+    await install("h1 h2 s1", previous, checks);
+    await expectNewContainersTalk("auto");
+    expect(await fabric.purge("h2", previous)).toEqual([]);
+  });
+
+  test("in the opposite order, with a policy and a service address that this release has stored", async () => {
+    await start(["auto", "vxlan"]);
+    await install("h1 h2 s1", current);
+    const checks = [await addPolicy(), await addService()];
+    await install("s1 h2 h1", previous, checks);
+    await expectNewContainersTalk("auto");
   });
 });
 
-describe("a feature that a host lacks", () => {
-  const refusal = (...args: readonly string[]) => {
-    const { status, stderr } = fabric.tryHeddle("h1", ...args);
-    return status === 0 ? "accepted" : stderr;
-  };
-  const create = (...options: readonly string[]) =>
-    refusal("network", "create", "next", "--pool", "10.80.0.0/16", ...options);
+describe("heddle upgrade finish", () => {
+  test("waits for all hosts, asks, shuts the previous release out, and its backup leads back", async () => {
+    await start(["auto", "vxlan"]);
+    const checks = [await addPolicy()];
+    await install("s1 h1", current, checks);
+    for (const option of ["--dry-run", "--yes"])
+      expect(finish(option)).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining("node h2 (0.10.0)"),
+      });
+    expect(problems()).not.toContain("upgrade-unfinished");
 
-  test("gives a node that joins later no address, is refused with the host's name, and is accepted after its upgrade", async () => {
-    fabric = new MixedFabric(first);
+    await install("h2", current, checks);
+    await expect.poll(problems, poll).toEqual(["upgrade-unfinished"]);
+    expect(finish("--dry-run")).toMatchObject({ status: 0, stdout: expect.stringContaining("Shut out") });
+    expect(finish()).toMatchObject({ status: 2, stderr: expect.stringContaining("confirm with --yes") });
+    for (const file of ["/dev/null", "/dev/full", "/none/file"])
+      expect(finish("--yes", "--backup", file).status, file).not.toBe(0);
+    const atAgent = fabric.tryHeddle("h1", "upgrade", "finish", "--yes");
+    expect(atAgent.stderr).toContain("API_SOCKET_ONLY");
+    expect([backups(), askApi(fabric.host("s1"), "upgrade")]).toMatchObject([[], { state: "unfinished" }]);
+
+    const { state, backup } = JSON.parse(finish("--yes", "--json").stdout);
+    expect(state).toBe("finished");
+    expect(finish("--yes")).toMatchObject({ status: 0, stdout: expect.stringContaining("already finished") });
+    expect(backups()).toHaveLength(1);
+    await expect.poll(problems, poll).toEqual([]);
+    await expectUndisturbed("the finish");
+
+    await fabric.installAlone("h2", previous);
+    await expect
+      .poll(() => fabric.component("h2", "server")?.summary, poll)
+      .toContain("upgrade Heddle on that host");
+    await expect.poll(problems, poll).toContain("release-too-old");
+    await install("h2", current, checks);
+    await expect.poll(problems, poll).toEqual([]);
+
+    await fabric.down("s1");
+    const store = join(fabric.host("s1").dataDir, "store.sqlite");
+    const before = readFileSync(store);
+    await expectPreviousRefuses();
+    expect(readFileSync(store).equals(before)).toBe(true);
+
+    rmSync(store);
+    for (const name of fabric.agents) await fabric.installAlone(name, previous);
+    fabric.host("s1").run([programOf(previous), "snapshot", "restore", backup, "--store", `sqlite:${store}`]);
+    await fabric.start("s1", { release: previous });
+    await expect
+      .poll(() => fabric.agents.map((name) => fabric.component(name, "server")?.state), poll)
+      .toEqual(["ok", "ok"]);
+    await expectNewContainersTalk("auto");
+    await expectUndisturbed("the restore");
+  });
+
+  test("on an operator's etcd waits for a stopped server, but not for a node that is down", async () => {
+    await start(["auto"], { store: "etcd" });
+    await install("h1", current);
+    const ofOldServer = fabric.host("s1").tryRun(fabric.host("s1").heddle("upgrade", "finish", "--yes"));
+    expect(ofOldServer.stderr).toContain("s1 (0.10.0), s2 (0.10.0)");
+    await install("s1", current);
+    await fabric.down("s2");
+    await fabric.down("h2");
+    await expect
+      .poll(() => finish("--yes").stderr, poll)
+      .toMatch(/upgraded: server s2 \(0\.10\.0\);.*heddle forget/);
+
+    await fabric.start("s2", { release: current });
+    expect(finish("--yes")).toMatchObject({
+      status: 0,
+      stderr: expect.stringMatching(/until you upgrade them: h2/),
+    });
+    await fabric.start("h2", { hasServer: false });
+    await expect
+      .poll(() => fabric.component("h2", "server")?.summary, poll)
+      .toContain("upgrade Heddle on that host");
+    await install("h2", current);
+
+    await fabric.down("s1");
+    await expectPreviousRefuses("--store", `etcd:http://${fabric.host("s1").address}:2379`);
+    await fabric.start("s1");
+    await expectNewContainersTalk("auto");
+    await expectUndisturbed("the refused start");
+  });
+
+  test("is needless in a new fabric, which refuses the previous release", async () => {
+    fabric = new MixedFabric(current);
     onTestFailed(() => void process.stderr.write(fabric.logs()));
     await fabric.startServers();
-    for (const [i, backend] of ["auto", "vxlan"].entries())
-      fabric.heddle("s1", "network", "create", backend, "--backend", backend, "--pool", `10.9${i}.0.0/16`);
-    await fabric.install("s1", current);
-    fabric.heddle("s1", "network", "create", "secret", "--encrypt", "--pool", "10.81.0.0/16");
-    await fabric.start("h1", { release: current });
-    await fabric.start("h2");
-    await reports("h1", "degraded", "node h2 (0.1.0) lacks WireGuard");
-    await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
-    fabric.heddle("s1", "network", "rm", "secret", "--force");
-
-    await expectNewContainersTalk("auto");
-    expect(versions()).toEqual({ h1: current.version, h2: "0.1.0" });
-    expect(fabric.heddle("h1", "node", "ls")).toMatch(/^h2 .* 0\.1\.0/m);
-    expect(create("--backend", "bridge")).toContain("node h2 (0.1.0) lacks the backend bridge");
-    expect(create("--encrypt")).toContain("node h2 (0.1.0) lacks WireGuard");
-    expect(create("--backend", "bgp")).toContain("node h2 (0.1.0) lacks BGP");
-    expect(refusal("bgp", "peer", "add", "mesh", "--mesh")).toContain("node h2 (0.1.0) lacks BGP");
-    expect(refusal("policy", "apply", policyFile())).toContain("node h2 (0.1.0) lacks network policies");
-    await reports("h1", "ok", "0.1.0");
-
-    await fabric.install("h2", second);
-    expect(refusal("policy", "apply", policyFile())).toBe("accepted");
-    const label = ["network", "update", "auto", "--label", "stage=dev"];
-    expect(create("--label", "stage=dev")).toContain("node h2 (0.2.0) lacks network labels");
-    expect(refusal(...label)).toContain("node h2 (0.2.0) lacks network labels");
-    for (const said of [create("--separate"), refusal("network", "update", "auto", "--separate")])
-      expect(said).toContain("node h2 (0.2.0) lacks separate networks");
-
-    await fabric.install("h2", current);
-    expect(refusal(...label)).toBe("accepted");
-    await expect(fabric.down("h2", "--rollback", "0.2.0")).rejects.toThrow("lacks network labels");
-    await fabric.install("h2", second, "--rollback", "0.2.0", "--force");
-    for (const name of ["s1", "h1"] as const)
-      await reports(name, "degraded", "h2 (0.2.0) lacks network labels");
-  });
-
-  test("stays in effect while the server lacks it and agents restart, and a forced rollback leaves no link, route or BIRD", async () => {
-    await start(current, allBackends);
-    const checks = [await addPolicy(), await addService()];
-    for (const [name, release] of [
-      ["s1", first],
-      ["h2", current],
-      ["h1", current],
-    ] as const) {
-      await fabric.install(name, release);
-      for (const check of checks) await check();
-      await expectUndisturbed(`${name} to ${release.version}`);
-      await reports("h2", "degraded", "(0.1.0) lacks network policies and BGP");
-    }
-    await fabric.install("s1", current);
-    await reports("h2", "ok", current.version);
-    await expectUndisturbed("the server's upgrade");
-    fabric.heddle("s1", "policy", "rm", "vxlan/db");
-    for (const stream of closed) await stream.flows();
-
-    await fabric.down("h2", "--rollback", "0.1.0", "--force");
-    expect(await fabric.purge("h2", first)).toEqual([]);
-    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
-  });
-
-  test("closes no container after a forced rollback, and the status names the node", async () => {
-    await start(current, backendsOfFirst);
-    await addPolicy();
-    await addService();
-    await expect(fabric.down("h2", "--rollback", "0.1.0")).rejects.toThrow("lacks network policies");
-    await expectUndisturbed("the refused rollback");
-    await fabric.install("h2", first, "--rollback", "0.1.0", "--force");
-    for (const name of ["s1", "h1"] as const)
-      await reports(name, "degraded", "h2 (0.1.0) lacks network policies");
-    await expectNewContainersTalk("vxlan");
-    expect(await fabric.purge("h2", first)).toEqual([]);
-  });
-
-  test("suspends a tenant's network on a node of 0.8.0, with and without a server, until its upgrade", async () => {
-    fabric = new MixedFabric(current);
-    await fabric.startServers("--acl", "deny");
-    letEverybodyReadNames(
-      fabric.host("s1"),
-      JSON.parse(fabric.heddle("s1", "acl", "bootstrap", "--json")).SecretID,
-    );
-    fabric.heddle("s1", "tenant", "add", "physics");
-    fabric.heddle("s1", "network", "create", "office", "--pool", "10.80.0.0/16");
-    await Promise.all(fabric.agents.map((name) => fabric.start(name)));
-    const far = await fabric.attach("h1", "physics");
-    const own = await fabric.attach("h2", "physics");
-    const near = await fabric.attach("h2", "physics");
-    const desks = [await fabric.attach("h1", "office"), await fabric.attach("h2", "office")] as const;
-    open.push(...(await streams("office", ...desks)));
-    const paths = [
-      ...own.addresses.flatMap((address) => [[far, address] as const, [near, address] as const]),
-      ...far.addresses.map((address) => [own, address] as const),
-    ];
-    const denied = [
-      [desks[1], far.addresses[0] ?? ""] as const,
-      ...(["h2", "s1"] as const).map((name) => [own, fabric.host(name).address] as const),
-    ];
-    const passing = async (all: readonly (readonly [Workload, string])[]) =>
-      (await Promise.all(all.map(async ([from, to]) => ((await pings(from, to)) ? to : [])))).flat();
-    const expectSuspended = async () => {
-      await expect.poll(() => passing([...paths, ...denied])).toEqual([]);
-      await expect(fabric.attach("h2", "physics")).rejects.toThrow('network "physics": no such network');
-    };
-    await expect.poll(() => passing(paths)).toHaveLength(paths.length);
-    await expect(fabric.down("h2", "--rollback", "0.8.0")).rejects.toThrow("lacks tenants");
-
-    // A plain downgrade, at first without a server.
+    expect(finish().stdout).toContain("already finished");
+    await fabric.start("h1", { release: previous, hasServer: false });
+    await expect
+      .poll(() => fabric.component("h1", "server")?.summary, poll)
+      .toContain("needs 0.11.0 or later");
     await fabric.down("s1");
-    await fabric.installAlone("h2", earlierRelease("0.8.0"));
-    await expectSuspended();
-    await fabric.start("s1");
-    await reports("h1", "degraded", "node h2 (0.8.0) lacks tenants");
-    await expectSuspended();
-    expect(fabric.tryHeddle("s1", "tenant", "add", "genomics").stderr).toContain("h2 (0.8.0) lacks tenants");
-    await expectNewContainersTalk("office");
-    const problems = () => JSON.parse(fabric.tryHeddle("s1", "status", "--fabric", "--json").stdout).problems;
-    await expect.poll(problems, { interval: 1000 }).toMatchObject([{ code: "release-lacks-feature" }]);
-
-    await fabric.install("h2", current);
-    await expect.poll(() => passing(paths)).toHaveLength(paths.length);
-    const added = await fabric.attach("h2", "physics");
-    await reaches(far, added);
-    const addresses = [far, own, near, added].flatMap((each) => each.addresses);
-    expect(new Set(addresses).size).toBe(addresses.length);
-    await Promise.all(open.map((stream) => stream.flows()));
-    expect(open.map(({ lost }) => lost)).toEqual([0]);
+    await expectPreviousRefuses();
   });
-});
-
-test("a host name as the address of a node is refused until the last agent of 0.9.0 is upgraded", async () => {
-  fabric = new MixedFabric(previous);
-  await fabric.startServers();
-  await fabric.start("h1");
-  await fabric.install("s1", current);
-  const body = JSON.stringify({ Node: "rds", Address: "db.example.org" });
-  const register = () =>
-    fabric.host("h1").run(["curl", "-s", "-XPUT", "-d", body, "127.0.0.1:8500/v1/catalog/register"]);
-  await expect.poll(register, commandPoll).toMatch(/h1.* lacks host names as addresses of nodes/);
-  await fabric.install("h1", current);
-  await expect.poll(register, commandPoll).toBe("true");
-});
-
-test("no restricted token of a tenant is stronger at an agent or a server of 0.9.0", async () => {
-  fabric = new MixedFabric(previous);
-  onTestFailed(() => void process.stderr.write(fabric.logs()));
-  await fabric.startServers("--acl", "deny");
-  const operator = (line: string) => JSON.parse(fabric.heddle("s1", ...line.split(" "), "--json"));
-  operator("acl bootstrap");
-  const { secret: full } = operator("tenant add physics --pool 10.60.0.0/16").token;
-  const withPolicy = (name: string, rules: string) => {
-    fabric.heddle("s1", "acl", "policy", "create", "--name", name, "--rules", rules);
-    return operator(`acl token create --templated-policy builtin/tenant:physics --policy ${name}`);
-  };
-  const narrowed = withPolicy(
-    "reader",
-    'key_prefix "physics/" { policy = "read" } service_prefix "physics-" { policy = "read" }',
-  );
-  const sharing = withPolicy(
-    "sharing",
-    'key_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }',
-  );
-  await fabric.start("h1");
-  await fabric.install("s1", current);
-  await fabric.start("h2", { release: current });
-  const send = (name: HostName, token: string, method: string, path: string, body: object) => {
-    const options = ["-sf", "-X", method, "-H", `X-Consul-Token: ${token}`, "-d", JSON.stringify(body)];
-    return fabric.host(name).tryRun(["curl", ...options, `127.0.0.1:8500/v1/${path}`]);
-  };
-  const create = (body: object) =>
-    JSON.parse(send("h1", full, "POST", "heddle/tenant-tokens", body).stdout).secret;
-  const child = create({});
-  const reader = create({ readOnly: true });
-  const writes = (name: HostName, token: string) =>
-    [
-      send(name, token, "PUT", "kv/physics/a", {}),
-      send(name, token, "PUT", "agent/service/register", { Name: "physics-db", Address: "10.60.0.5" }),
-    ].filter(({ status }) => status === 0).length;
-  const tokens = [full, sharing.SecretID, child, reader, narrowed.SecretID];
-  const expectWrites = (name: HostName, expected: readonly number[]) =>
-    expect.poll(() => tokens.map((token) => writes(name, token)), { timeout: 30_000 }).toEqual(expected);
-  for (const name of fabric.agents) await expectWrites(name, [2, 2, 2, 0, 0]);
-
-  expect(fabric.component("s1", "tenants")?.summary).toContain("policy sharing grants more");
-  fabric.heddle(
-    "s1",
-    "acl",
-    "policy",
-    "create",
-    "--name",
-    "keys",
-    "--rules",
-    'key_prefix "" { policy = "read" }',
-  );
-  operator(`acl token update ${sharing.AccessorID} --policy keys`);
-  expect(fabric.component("s1", "tenants")?.state).toBe("ok");
-
-  await expect(fabric.down("s1", "--rollback", "0.9.0")).rejects.toThrow(
-    `heddle acl token rm ${narrowed.AccessorID}`,
-  );
-  operator(`acl token rm ${narrowed.AccessorID}`);
-  await fabric.install("s1", previous, "--rollback", "0.9.0");
-  for (const name of fabric.agents) await expectWrites(name, [2, 2, 0, 0, 0]);
-  expect(
-    componentsOf(fabric.host("s1"))
-      .map(({ summary }) => summary)
-      .join(),
-  ).not.toContain("damaged");
-  await fabric.install("s1", current);
-  await expectWrites("h1", [2, 2, 2, 0, 0]);
 });

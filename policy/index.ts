@@ -67,6 +67,7 @@ export {
   readSpec,
   readStoredPolicy,
   storedPolicy,
+  withoutSubstitute,
 } from "./stored-policy.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */

@@ -65,6 +65,14 @@ export function readStoredPolicy(record: unknown): ListedPolicy | undefined {
   return (real ? read(real) : undefined) ?? (spec ? read({ spec }) : undefined) ?? read({});
 }
 
+/** Returns the current form of a record whose `spec` is a substitute, and undefined for every other record. */
+export function withoutSubstitute(record: unknown): object | undefined {
+  const annotations = (Object(record) as StoredRecord).metadata?.annotations ?? {};
+  const hasSubstitute = specAnnotation in annotations || "spec" in Object(annotations[policyAnnotation]);
+  const policy = hasSubstitute ? readStoredPolicy(record) : undefined;
+  return policy && storedPolicy(policy);
+}
+
 /** Reads the `spec` of an object of Kubernetes, and Heddle's annotations. */
 export function readSpec(object: unknown): ReadSpec {
   const annotated = readAnnotations(object);

@@ -1,9 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
-import { ManualClock } from "../../base/clock/index.ts";
 import { pulseKey, type ServerRecord } from "../../registry/index.ts";
 import { levels, MemoryStore, type Store } from "../../store/index.ts";
 import { keys, put, unavailable, write } from "../../test/contract/store-subject.ts";
-import { assertMayServeBeside, FabricLevel, type Migration } from "./fabric-level.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { assertMayServeBeside, FabricLevel } from "./fabric-level.ts";
+import type { Migration } from "./migration.ts";
 
 const clock = new ManualClock();
 
@@ -45,7 +46,10 @@ test.each([0, 1, 2, 3, 4])(
       range: memory.range.bind(memory),
       watch: memory.watch.bind(memory),
       txn: (txn) => step().then(() => memory.txn(txn)),
-      seal: (level) => step().then(() => void (sealedAt = level)),
+      async seal(level) {
+        await step();
+        sealedAt = level;
+      },
     } satisfies Partial<Store> as Store;
     const migrations = ["a", "b"].map(
       (key): Migration => ({

@@ -16,6 +16,7 @@ import {
   type Store,
   upgradePrefix,
 } from "../../store/index.ts";
+import type { Migration } from "./migration.ts";
 
 /** Exists from the moment at which the level is raised until the last migration has ended. */
 const migratingKey = `${upgradePrefix}migrating`;
@@ -29,14 +30,6 @@ export type UpgradeState = "unfinished" | "migrating" | "finished";
 export interface Peer {
   readonly name: string;
   readonly version: string;
-}
-
-/** A change of the store that only this release can read, or a default that it applies to what exists. */
-export interface Migration {
-  /** Returns one sentence per change that `apply` would make now. It writes nothing. */
-  plan(): Promise<readonly string[]>;
-  /** Runs after the level is raised. It may be killed, repeated, and run by two servers at once. */
-  apply(): Promise<void>;
 }
 
 export class FabricLevel {

@@ -10,11 +10,11 @@ export { barrierPart } from "./barrier/part.ts";
 export {
   describePeers,
   type FabricLevel,
-  type Migration,
   type Peer,
   type UpgradeState,
 } from "./fabric-level.ts";
 export { machinePart } from "./machine-part.ts";
+export { type Migration, recordMigration } from "./migration.ts";
 export { admissionPart } from "./parts/admission.ts";
 export { apiPart, backendsPart, federationPart, issuerPart } from "./parts/backends.ts";
 export { serverClocksPart } from "./parts/clocks.ts";

@@ -8,7 +8,7 @@ import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { KubernetesPolicy } from "../../policy/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
-import type { Migration } from "./fabric-level.ts";
+import type { Migration } from "./migration.ts";
 import type { StoredSetting } from "./shared-settings.ts";
 
 export interface ServerEvents {

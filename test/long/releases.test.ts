@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
@@ -74,7 +75,11 @@ async function reaches(from: Workload, to: Workload): Promise<void> {
 
 function policyFile(): string {
   const file = join(fabric.host("s1").dataDir, "policy.json");
-  const ingress = [{ from: [{ podSelector: { matchLabels: { app: "web" } } }] }];
+  // The previous release stores a policy with a named port together with a substitute, which the finish removes.
+  const ingress = [
+    { from: [{ podSelector: { matchLabels: { app: "web" } } }] },
+    { ports: [{ port: "none" }] },
+  ];
   const spec = { podSelector: { matchLabels: { app: "db" } }, ingress };
   const metadata = { name: "db", namespace: "vxlan" };
   writeFileSync(
@@ -202,7 +207,10 @@ describe("heddle upgrade finish", () => {
 
     await install("h2", current, checks);
     await expect.poll(problems, poll).toEqual(["upgrade-unfinished"]);
-    expect(finish("--dry-run")).toMatchObject({ status: 0, stdout: expect.stringContaining("Shut out") });
+    expect(finish("--dry-run")).toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/Shut out.*\n.*from 1 stored policy/),
+    });
     expect(finish()).toMatchObject({ status: 2, stderr: expect.stringContaining("confirm with --yes") });
     for (const file of ["/dev/null", "/dev/full", "/none/file"])
       expect(finish("--yes", "--backup", file).status, file).not.toBe(0);
@@ -210,8 +218,10 @@ describe("heddle upgrade finish", () => {
     expect(atAgent.stderr).toContain("API_SOCKET_ONLY");
     expect([backups(), askApi(fabric.host("s1"), "upgrade")]).toMatchObject([[], { state: "unfinished" }]);
 
+    const policies = fabric.heddle("s1", "policy", "ls", "--json");
     const { state, backup } = JSON.parse(finish("--yes", "--json").stdout);
     expect(state).toBe("finished");
+    expect(fabric.heddle("s1", "policy", "ls", "--json")).toBe(policies);
     expect(finish("--yes")).toMatchObject({ status: 0, stdout: expect.stringContaining("already finished") });
     expect(backups()).toHaveLength(1);
     await expect.poll(problems, poll).toEqual([]);
@@ -230,6 +240,12 @@ describe("heddle upgrade finish", () => {
     const before = readFileSync(store);
     await expectPreviousRefuses();
     expect(readFileSync(store).equals(before)).toBe(true);
+    const file = new DatabaseSync(store);
+    const substitutes = file.prepare(
+      "SELECT key FROM items WHERE instr(value, CAST('heddle.io/spec' AS BLOB))",
+    );
+    expect(substitutes.all()).toEqual([]);
+    file.close();
 
     rmSync(store);
     for (const name of fabric.agents) await fabric.installAlone(name, previous);

@@ -1,5 +1,14 @@
 /** The part behind the API's routes for network policies. Its value loads the code that writes them. */
-import { poolsPart, registryPart, serverPart, storePart } from "../../../daemon/server/index.ts";
+import { count } from "../../../base/text/index.ts";
+import {
+  poolsPart,
+  recordMigration,
+  registryPart,
+  serverPart,
+  storePart,
+} from "../../../daemon/server/index.ts";
+import { withoutSubstitute } from "../../../policy/index.ts";
+import { networkPoliciesPrefix } from "../../../registry/index.ts";
 import type { StoredPolicies } from "./stored-policies.ts";
 
 export const policyPart = serverPart({
@@ -16,6 +25,14 @@ export const policyPart = serverPart({
       ));
     return {
       value: policies,
+      migrations: [
+        recordMigration(store, {
+          prefix: networkPoliciesPrefix,
+          rewrite: withoutSubstitute,
+          describe: (records) =>
+            `Remove the substitutes for older releases from ${count(records, "stored policy", "stored policies")}; their effect stays the same.`,
+        }),
+      ],
       changePolicies: async (change) => (await policies()).changePolicies(change),
       operations: async () => (await import("./routes.ts")).policyOperations(await policies()),
     };

@@ -21,7 +21,7 @@ test("a check keeps the time of its last change through an upgrade and a rollbac
   put("service/register", JSON.stringify({ Name: "web", Check: { TTL: "1h" } }));
   put("check/warn/service:web?note=slow");
   await expect.poll(check).toMatchObject({ status: "warning", output: "slow" });
-  expect(fabric.heddle("h1", "service", "show", "web")).toMatch(/service:web: warning\n +slow/);
+  expect(fabric.heddle("h1", "service", "show", "web")).toMatch(/service:web: warning for .*\n +slow/);
 
   await fabric.install("s1", current);
   put("check/fail/service:web");

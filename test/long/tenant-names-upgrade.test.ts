@@ -84,9 +84,10 @@ test("the tokens that this release creates have the same rights at an agent and 
   const narrowed: string = JSON.parse(api("acl/token", { Policies: [policy], TemplatedPolicies })).SecretID;
   const secrets = [create(), create("--read-only"), narrowed];
   api("kv/physics/a", {});
+  const service = JSON.stringify({ Name: "physics-web", Address: db() });
   const statusOf = (secret: string, method: string, path: string) => {
     const request = ["--oauth2-bearer", secret, `-X${method}`, `http://127.0.0.1:8500/v1/${path}`];
-    const body = method === "PUT" ? ["-d", '{"Name":"physics-web"}'] : [];
+    const body = method === "PUT" ? ["-d", service] : [];
     return Number(h1.run(["curl", "-so/dev/null", "-w%{http_code}", ...body, ...request]));
   };
   const rights = () =>

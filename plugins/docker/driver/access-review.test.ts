@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseIp, parseMac } from "../../../base/addr/index.ts";
-import { ManualClock } from "../../../base/clock/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { AccessReview, type AccessReviewOptions, narrowed } from "./access-review.ts";
 import { DockerJournal } from "./journal.ts";
 

@@ -35,7 +35,7 @@ export {
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
-export { narrowedLogins, narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
+export { narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
 export {
   assertLoginShare,
   bindingRulesOfTenants,

@@ -12,7 +12,7 @@ import type { WireguardIdentity } from "./wireguard-identity.ts";
 
 export type CheckStatus = "passing" | "warning" | "critical";
 
-/** A version of Heddle and the features that it has. Names of later releases pass unchanged. */
+/** A version of Heddle, and the features that the previous release expects it to list. */
 export interface Release {
   readonly version: string;
   readonly capabilities: readonly string[];
@@ -28,9 +28,9 @@ export interface FabricIdentity {
   readonly underlay: readonly Ip[];
   readonly vtepMac: Mac;
   readonly vxlanPort: number;
-  /** Absent for agents of earlier releases. */
+  /** Absent in old records. */
   readonly wireguard?: WireguardIdentity;
-  /** Release of the agent. Absent if the node joined through a server of release 0.2.0 or earlier. */
+  /** Release of the agent. Absent in old records. */
   readonly release?: Release;
   /** Present from a revocation until the node joins again. It only informs; the certificates decide about access. */
   readonly isRevoked?: true;

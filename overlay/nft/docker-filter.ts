@@ -16,7 +16,6 @@ import { isDeepStrictEqual } from "node:util";
 import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { acceptChain, closedMark, hostPrefix, outsideMark } from "../entry/ownership.ts";
-import { wireguardPrefix } from "../wireguard/index.ts";
 import { accept, cidrElement, drop, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
 
 /** Tables of iptables-nft(8). */
@@ -31,13 +30,11 @@ export interface ListedFilter {
 interface ListedRule {
   readonly chain: string;
   readonly handle: number;
-  readonly comment?: string;
   readonly expr: readonly NftObject[];
 }
 
 const forwardChain = "FORWARD";
 const userChain = "DOCKER-USER";
-const formerComment = "heddle";
 const containerLinks = `${hostPrefix}*`;
 /** Docker has this chain since version 28, together with the rules that close its bridges. */
 const closingChain = "DOCKER-FORWARD";
@@ -111,23 +108,6 @@ export function filterRemoval(filter: ListedFilter): unknown[] {
     ...deletions(filter),
     ...(hasChain(filter, acceptChain) ? [{ flush: { chain } }, { delete: { chain } }] : []),
   ];
-}
-
-/** Returns the commands that replace the chain by the rules of releases before 0.8.0, so that a rollback loses no packet. */
-export function filterRollback(filter: ListedFilter): unknown[] {
-  if (!hasChain(filter, acceptChain)) return [];
-  const end = rulesIn(filter, userChain).find((rule) =>
-    isDeepStrictEqual(statementsOf(rule), [{ return: null }]),
-  );
-  const relayed = (["iifname", "oifname"] as const).map((key) => link(key, "==", `${wireguardPrefix}*`));
-  const former = [
-    [link("iifname", "==", containerLinks)],
-    [link("oifname", "==", containerLinks)],
-    relayed,
-  ].map((matches) =>
-    addition(filter, { chain: userChain, comment: formerComment, expr: [...matches, accept] }, end),
-  );
-  return [...(hasChain(filter, userChain) ? former : []), ...filterRemoval(filter)];
 }
 
 /** A public address may lead to a container of another node, on a path that has none of Heddle's links. */

@@ -7,13 +7,7 @@
  */
 import type { Advice } from "../../base/problems/index.ts";
 import { shellWord, someOf } from "../../base/text/index.ts";
-import {
-  type AclRecords,
-  anonymousTokenId,
-  noGrants,
-  type PolicyEntry,
-  type TokenRecord,
-} from "./acl-model.ts";
+import { type AclRecords, anonymousTokenId, type PolicyEntry, type TokenRecord } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import type { Rule } from "./rule.ts";
@@ -65,37 +59,6 @@ export function narrowedTokens(acl: AclReads): ReadonlySet<string> {
   return findingsOf(acl).narrowed;
 }
 
-/** Returns the roles by name, and the binding rules by ID, through which a later login would get such a token. */
-export function narrowedLogins(acl: AclReads): {
-  readonly roles: readonly string[];
-  readonly rules: readonly string[];
-} {
-  const all = acl.tenants.size === 0 ? [] : acl.bindingRules.list();
-  const grantsOf = (some: typeof all): GrantHolder => ({
-    ...noGrants,
-    roles: some.flatMap(
-      ({ bindType, bindName }) => (bindType === "role" && acl.roles.find(bindName)?.id) || [],
-    ),
-    policies: some.flatMap(
-      ({ bindType, bindName }) => (bindType === "policy" && acl.policies.find(bindName)?.id) || [],
-    ),
-    templates: some.flatMap(({ bindName: template, bindVariable: name }) =>
-      template === tenantTemplate && acl.tenants.has(name) ? { template, name, datacenters: [] } : [],
-    ),
-  });
-  const tenantsOf = (rule: (typeof all)[number]) => tenantUses(grantsOf([rule]), acl).length;
-  const rules = [...Map.groupBy(all, ({ authMethod, selector }) => `${authMethod} ${selector}`).values()]
-    .filter((same) => isNarrowedByPolicy(grantsOf(same), acl))
-    // The rule with the tenant must be deleted last, or the logins would keep the others without it.
-    .flatMap((same) => same.toSorted((a, b) => tenantsOf(a) - tenantsOf(b)));
-  // A rule can compute the name of its role from the identity.
-  const roles = all.some(({ bindType }) => bindType === "role") ? acl.roles.list() : [];
-  return {
-    roles: roles.filter((role) => isNarrowedByPolicy(role, acl)).map(({ name }) => name),
-    rules: rules.map(({ id }) => id),
-  };
-}
-
 function findingsOf(acl: AclReads): Findings {
   const known = findings.get(acl);
   if (known?.version === acl.version) return known;
@@ -131,7 +94,7 @@ function problemsOf(tokens: readonly TokenRecord[], acl: AclReads): Findings["pr
 }
 
 /** A token with `team` has the policies of its creator. The rules `acl` and `agent` restrict no data, and do not count. */
-function isNarrowedByPolicy(token: GrantHolder & { readonly id?: string }, acl: AclReads): boolean {
+function isNarrowedByPolicy(token: TokenRecord, acl: AclReads): boolean {
   const tenant = tenantUses(token, acl)[0]?.name;
   if (tenant === undefined || token.team || token.id === anonymousTokenId) return false;
   const rules = furtherPolicies(token, acl)

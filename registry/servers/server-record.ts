@@ -25,7 +25,7 @@ export interface ServerRecord {
   readonly datacenter: string;
   /** Heddle's release. */
   readonly version: string;
-  /** Absent for release 0.2.0. */
+  /** Only the previous release reads them. */
   readonly capabilities?: readonly string[];
   readonly startedAtMs: number;
   /** Id of the process's pulse; absent on an embedded store. */

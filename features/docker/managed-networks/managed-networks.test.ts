@@ -5,7 +5,7 @@ import type { EngineNetwork } from "../../../plugins/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ManagedNetworks, managedNetworkLimits } from "./managed-networks.ts";
-import { readManaged, writeManaged } from "./record.ts";
+import { readManaged } from "./record.ts";
 
 const shop = defineNetwork({ name: "shop", pools: [{ cidr: "10.50.0.0/16" }], docker: true }, 0);
 
@@ -135,18 +135,6 @@ test("a network is not replaced again and again if the engine calls another agen
   await managed.pending();
   await managed.pending();
   expect(state.changes).toBe(1);
-});
-
-test("the row has the plugin for Swarm until it is known to be gone, also while Docker is stopped", async () => {
-  const { managed, state, journal } = open();
-  const plugin = "heddle-swarm:latest";
-  await writeManaged(journal, { socketPath: "/run/docker.sock", names: [], ofSwarm: [plugin] });
-  Object.assign(state, { desired: [], isRunning: false });
-  managed.noteView();
-  await expect.poll(() => managed.rows()).toMatchObject([{ state: "ok", details: { swarmPlugin: plugin } }]);
-  state.isRunning = true;
-  managed.noteEngine("networks");
-  await expect.poll(() => managed.rows()).toEqual([]);
 });
 
 test("an engine that has restarted during a pass is judged only after the next one", async () => {

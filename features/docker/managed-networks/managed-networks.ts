@@ -108,8 +108,6 @@ export class ManagedNetworks {
   /** When the status of the fabric will have the current problems. */
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #hasEngine = false;
-  /** By the journal, so that it is also known while the engine is stopped. */
-  #hasSwarmPlugin = false;
   /** False once a list of containers has shown none of a removed network, until the next network is created. */
   #mayHaveStranded = true;
   /** The IDs of Heddle's networks in the Swarm at the last pass. */
@@ -175,13 +173,8 @@ export class ManagedNetworks {
   rows(): readonly ComponentStatus[] {
     const names = this.#desired().map((network) => network.name);
     const { problems, remarks } = this.#outcome;
-    if (names.length + remarks.length + problems.length === 0 && !this.#hasSwarmPlugin) return [];
-    const details = {
-      ...(remarks.includes(uncheckedNames) && { warning: uncheckedNames }),
-      // `heddle down --rollback` reads it.
-      ...(this.#hasSwarmPlugin && { swarmPlugin: swarmDriverName }),
-    };
-    const more = Object.keys(details).length > 0 && { details };
+    if (names.length + remarks.length + problems.length === 0) return [];
+    const more = remarks.includes(uncheckedNames) && { details: { warning: uncheckedNames } };
     // A known problem stays during a pass. The status of the fabric would otherwise show a lasting one without its fix.
     if (this.#attempted !== this.#requested && problems.length === 0)
       return [{ name, state: "starting", summary: "asking Docker", ...more }];
@@ -245,7 +238,6 @@ export class ManagedNetworks {
     const { signal } = this.#ending;
     const { names = [], ofSwarm = [] } = (await readManaged(journal)) ?? {};
     const own = { names, ofSwarm };
-    this.#hasSwarmPlugin = ofSwarm.includes(swarmDriverName);
     const desired = this.#desired();
     if (names.length + ofSwarm.length + desired.length === 0) return this.#note(nothing);
     if (engine.dockerVersion === "") await engine.id(signal);
@@ -374,7 +366,6 @@ export class ManagedNetworks {
     };
     if (!isDeepStrictEqual(next, own))
       await writeManaged(journal, { socketPath: engine.socketPath, ...next });
-    this.#hasSwarmPlugin = next.ofSwarm.includes(swarmDriverName);
   }
 
   /** A refusal concerns one network, so the others still get their turn. */

@@ -154,7 +154,6 @@ export {
   failedRow,
   problemKinds,
   problemRows,
-  problemsOfRow,
   statusRow,
   unknownFix,
 } from "./heddle/status-row.ts";

@@ -16,7 +16,6 @@ export {
   type BgpPeerSpec,
   bgpPeersPrefix,
   defineBgpPeer,
-  hasSessionOptions,
   isBgpPeerOf,
 } from "./peer.ts";
 export { assertNoDuplicate, BgpPeerStore } from "./peer-store.ts";

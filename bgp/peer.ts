@@ -134,11 +134,6 @@ function addressOf(text: string, fail: (why: string, cause?: unknown) => FabricE
   return address;
 }
 
-/** Returns true if the peer has a setting that agents without the capability `bgp-session-options` ignore. */
-export function hasSessionOptions({ holdTimeSeconds, ttlSecurity }: BgpPeerChange): boolean {
-  return ttlSecurity === true || (holdTimeSeconds ?? holdTimeDefaultSeconds) !== holdTimeDefaultSeconds;
-}
-
 /** Returns true if the node has this peer. */
 export function isBgpPeerOf(peer: BgpPeer, node: { readonly name: string; readonly zone: string }): boolean {
   return (peer.nodes?.includes(node.name) ?? true) && (peer.zones?.includes(node.zone) ?? true);

@@ -71,7 +71,7 @@ function client(
   });
 }
 
-/** Returns parameters instead of headers, because releases up to 0.8.0 refuse only those. */
+/** Returns the query parameters for a namespace and a partition that are not Consul's defaults. */
 export function scopeQuery(ns: unknown, partition: unknown): string {
   return Object.entries({ ns, partition })
     .flatMap(([name, value]) =>

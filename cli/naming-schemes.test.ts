@@ -5,7 +5,7 @@ describe("namingSchemes()", () => {
   test("reads names with their usual domain or another", () => {
     expect(namingSchemes({})).toEqual({});
     expect(namingSchemes({ naming: ["skydns"] })).toEqual({ skydns: "skydns.local" });
-    expect(namingSchemes({ naming: ["skydns=example.org"], dialect: ["mesos"] })).toEqual({
+    expect(namingSchemes({ naming: ["skydns=example.org", "mesos"] })).toEqual({
       skydns: "example.org",
       mesos: "mesos",
     });

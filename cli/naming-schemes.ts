@@ -5,15 +5,13 @@ import { knownNamingSchemes, type NamingOptions } from "../dns/index.ts";
 
 export interface NamingFlags {
   readonly naming?: readonly string[];
-  /** The former name of `--naming`. */
-  readonly dialect?: readonly string[];
 }
 
 /** Parses naming schemes: `NAME` or `NAME=DOMAIN`, each name once. @throws CLI_USAGE */
-export function namingSchemes({ naming = [], dialect = [] }: NamingFlags): NamingOptions {
+export function namingSchemes({ naming = [] }: NamingFlags): NamingOptions {
   const known = new Map(Object.entries(knownNamingSchemes));
   const chosen: Record<string, string> = {};
-  for (const text of [...naming, ...dialect]) {
+  for (const text of naming) {
     const [name = "", domain = known.get(name)?.defaultDomain] = text.split(/=(.*)/);
     if (!known.has(name) || chosen[name] !== undefined || !domain) {
       throw new FabricError(

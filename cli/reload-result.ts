@@ -25,7 +25,7 @@ export function removeReloadResult(runDir: string, role: Role): void {
   rmSync(pathOf(runDir, role), { force: true });
 }
 
-/** Returns undefined for a process of an earlier release, which writes none. */
+/** Returns undefined if the process has not written one yet. */
 export function readReloadResult(runDir: string, { role, pid }: RunningProcess): ReloadResult | undefined {
   try {
     const result = JSON.parse(readFileSync(pathOf(runDir, role), "utf8")) as ReloadResult & {

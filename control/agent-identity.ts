@@ -17,6 +17,6 @@ export interface AgentIdentity {
   readonly wireguard?: WireguardIdentity | undefined;
   readonly meta: Readonly<Record<string, string>>;
   readonly taggedAddresses: Readonly<Record<string, string>>;
-  /** Boot id and network namespace of the agent; absent for agents of earlier releases. */
+  /** Boot id and network namespace of the agent; absent if the agent cannot read them. */
   readonly kernel?: string;
 }

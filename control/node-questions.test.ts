@@ -24,7 +24,7 @@ test("a node asks another one through their server", async () => {
   const { address } = await fabric.server();
   const h1 = await node("h1", [address]);
   await node("h2", [address], { onQuestion: async (json) => `${json} is answered` });
-  const answer = askOtherNode(h1, { servers: [address] }, { target: "h2", json: "question" });
+  const answer = askOtherNode(h1, { target: "h2", json: "question" });
   await expect(answer).resolves.toBe("question is answered");
 });
 
@@ -46,30 +46,9 @@ test("a server asks elsewhere only for a live node", async () => {
   const first = await fabric.server({ askElsewhere: async () => "elsewhere" });
   const h1 = await node("h1", [first.address]);
   await node("h2", [(await fabric.server()).address]);
-  const ask = (target: string) => askOtherNode(h1, { servers: [] }, { target, json: "" });
+  const ask = (target: string) => askOtherNode(h1, { target, json: "" });
   await expect.poll(() => ask("h2")).toBe("elsewhere");
   await expect(ask("h3")).rejects.toEqual(nodeUnreachable("disconnected"));
-});
-
-test("beside servers that pass nothing on, a node asks each of them", async () => {
-  const first = await fabric.server();
-  const second = await fabric.server();
-  const servers = [first.address, second.address];
-  const h1 = await node("h1", servers);
-  await node("h2", [second.address], { onQuestion: async () => "here" });
-  await expect(askOtherNode(h1, { servers: [first.address] }, { target: "h2", json: "" })).rejects.toEqual(
-    nodeUnreachable("absent"),
-  );
-  await expect(askOtherNode(h1, { servers }, { target: "h2", json: "" })).resolves.toBe("here");
-});
-
-test("an agent of an earlier release is not asked", async () => {
-  const { address } = await fabric.server();
-  const h1 = await node("h1", [address]);
-  await node("h2", [address]);
-  await expect(askOtherNode(h1, { servers: [address] }, { target: "h2", json: "" })).rejects.toEqual(
-    nodeUnreachable("older"),
-  );
 });
 
 test("limits the number, the size and the time of questions", async () => {
@@ -79,7 +58,7 @@ test("limits the number, the size and the time of questions", async () => {
   await node("h2", [address], {
     onQuestion: (json) => (json === "long" ? Promise.resolve("x".repeat(21)) : new Promise(() => undefined)),
   });
-  const ask = (json: string) => askOtherNode(h1, { servers: [address] }, { target: "h2", json });
+  const ask = (json: string) => askOtherNode(h1, { target: "h2", json });
   const limit = (name: string) =>
     expect.objectContaining({ code: "CONTROL_LIMIT", details: expect.objectContaining({ limit: name }) });
   await expect(ask("more than ten")).rejects.toEqual(limit("questionMaxBytes"));

@@ -70,7 +70,7 @@ export const groupProgressKey = "progress";
 export interface QueryViewItem {
   /** The service of the query. */
   readonly service: string;
-  /** The service that a template has taken from the client's name, before any failover. Releases before 0.10.0 omit it. */
+  /** The service that a template has taken from the client's name, before any failover.  */
   readonly askedService?: string;
   /** 0 means the TTL of the service. */
   readonly ttlSeconds: number;
@@ -93,7 +93,6 @@ export interface NodeViewItem {
 
 export interface NodeListItem {
   readonly up: boolean;
-  /** Servers of release 0.3.0 and earlier never send it. */
   readonly inMaintenance?: true;
   readonly tenant?: string;
   readonly addresses: readonly Ip[];
@@ -119,9 +118,8 @@ export interface BalancedServiceItem {
   readonly name: string;
   readonly addresses: readonly Ip[];
   readonly isSticky: boolean;
-  /** Releases before 0.8.0 neither send nor read it. */
   readonly prefersZone?: true;
-  /** Releases before 0.9.0 neither send nor read this and `publicAt`. */
+  /** An old cached view lacks this and `publicAt`. */
   readonly askedAt?: AskedAt;
   readonly publicAt?: PublicAt;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { elapsedSince, systemBootClock } from "./boot-clock.ts";
-import { fenceStatus, lengthOf, marginOf, promisedToEarlierAgent, reclaimAfterOf } from "./fence.ts";
+import { fenceStatus, lengthOf, marginOf, reclaimAfterOf } from "./fence.ts";
 
 const nodeLease = { epoch: 7, reclaimAfterMs: 1000, renewedAtMs: 100 };
 
@@ -42,11 +42,6 @@ test.each([15_000, 20_000, 180_000, 600_000, hourMs, 23 * hourMs, 14 * 24 * hour
 
 test("the lease of an earlier release keeps its margin of an hour", () => {
   expect(lengthOf(24 * hourMs)).toBe(23 * hourMs);
-});
-
-test("an earlier agent, which subtracts an hour, stops no later than a current one", () => {
-  const promised = [2, 23, 14 * 24].map((hours) => promisedToEarlierAgent(reclaimAfterOf(hours * hourMs)));
-  expect(promised).toEqual([reclaimAfterOf(2 * hourMs), 24 * hourMs, (14 * 24 + 1) * hourMs]);
 });
 
 test("the boot clock has the id that Linux has chosen for this boot", () => {

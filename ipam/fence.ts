@@ -6,8 +6,8 @@
  * - The node counts from before it sent the renewal, and a server from when it saw the renewal, which is later. A server
  *   may count less time than has passed, but never more (authority/lease-watch.ts).
  * - Both count with the `reclaimAfterMs` of the stored lease, which never shrinks within an epoch. The setting only
- *   proposes that value, so a change of it, a lost answer, or a server of an earlier release cannot make them disagree.
- * - The node alone subtracts the margin, so it holds with servers of any release. It is at least a 24th of
+ *   proposes that value, so a change of it or a lost answer cannot make them disagree.
+ * - The node alone subtracts the margin. It is at least a 24th of
  *   `reclaimAfter`, which covers clocks whose speeds differ by 4 %. A short lease has a larger share, which covers the
  *   node's tick and the time to remove its routes.
  *
@@ -23,8 +23,6 @@ import { FabricError } from "../base/errors/index.ts";
 export const reclaimAfterDefaultMs = 24 * 3600 * 1000;
 /** Margin of a short lease, unless that is more than a quarter of the time until its blocks are free. */
 export const shortMarginMs = 60_000;
-/** Agents before 0.8.0 subtract this margin from a lease of any length. */
-const earlierMarginMs = 3600 * 1000;
 
 /** Returns how much earlier than the servers a node ends its lease. */
 export function marginOf(reclaimAfterMs: number): number {
@@ -39,11 +37,6 @@ export function lengthOf(reclaimAfterMs: number): number {
 /** The inverse of `lengthOf`: returns the length with its margin. */
 export function reclaimAfterOf(lengthMs: number): number {
   return lengthMs + Math.round(Math.max(lengthMs / 23, Math.min(lengthMs / 3, shortMarginMs)));
-}
-
-/** Returns the time to promise an agent before 0.8.0, so that it keeps the whole margin of a long lease. */
-export function promisedToEarlierAgent(reclaimAfterMs: number): number {
-  return Math.min(reclaimAfterMs, lengthOf(reclaimAfterMs) + earlierMarginMs);
 }
 
 /** The node lease, as the node knows it. */

@@ -17,7 +17,7 @@ export type { PoolUse } from "./authority/pool-use.ts";
 export type { ClaimStaticRequest } from "./authority/static-claims.ts";
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
 export { type BootClock, readBootId, systemBootClock } from "./boot-clock.ts";
-export { lengthOf, promisedToEarlierAgent } from "./fence.ts";
+export { lengthOf } from "./fence.ts";
 export { ipamLimits } from "./limits.ts";
 export type { Shortage } from "./node/full-pools.ts";
 export { type LeaseJournal, storeLeaseJournal } from "./node/lease-journal.ts";

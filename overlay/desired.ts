@@ -121,10 +121,6 @@ export interface RemoteNode {
   readonly tunnel?: RemoteTunnel;
   /** Another node, or this one, has the same underlay address. */
   readonly sharesAddress?: true;
-  /** Its release routes directly on a common link, and may have no VXLAN device there. */
-  readonly lacksProbes?: true;
-  /** Its kernel answers the probes of monitor/. */
-  readonly answersProbes?: true;
 }
 
 /** A port of the host that leads to a container of this node. */

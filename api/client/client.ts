@@ -279,7 +279,7 @@ export class ApiClient {
   ): Promise<ClientResponse> {
     if (this.#addressVariable) await this.#assertHeddle(signal);
     const response = await this.#exchange(method, path, body, signal);
-    // Consul's answer is that of an earlier release of Heddle, for which the advice is an upgrade.
+    // Consul answers like a previous release that lacks the route, for which the advice is an upgrade.
     if (path.startsWith("/v1/heddle/") && isUnknownPath(response)) await this.#assertHeddle(signal);
     return response;
   }

@@ -53,7 +53,7 @@ const store = z.strictObject({
 const node = z.strictObject({
   name: z.string(),
   address: z.string(),
-  version: z.string().describe("Empty if the node joined through a server of release 0.2.0 or earlier."),
+  version: z.string().describe("Empty if the node's record lacks it, until the node joins again."),
   state: z
     .enum(["ok", "degraded", "down", "away", "maintenance", "unobserved"])
     .describe("An ephemeral node that is down is `away`."),

@@ -126,9 +126,7 @@ export const labelledContainerShape = z
           .describe("Lookups from before the agent's start are missing."),
       })
       .exactOptional()
-      .describe(
-        "The outside names that it has asked Heddle's DNS for. Absent for pods, and from earlier releases.",
-      ),
+      .describe("The outside names that it has asked Heddle's DNS for. Absent for pods."),
   })
   .register(models, { id: "LabelledContainer" });
 

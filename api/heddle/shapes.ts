@@ -66,7 +66,7 @@ export const nodeShape = z
     version: z
       .string()
       .exactOptional()
-      .describe("Release of its agent; absent if it joined through a server before 0.3.0."),
+      .describe("Release of its agent; absent if the node's record lacks it, until the node joins again."),
     capabilities: z.array(z.string()).exactOptional().describe("Features of that release."),
     meta: texts,
   })

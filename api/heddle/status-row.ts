@@ -1,5 +1,5 @@
 /** A row of `heddle status`. One that is degraded or has failed lists its problems, and its summary is made from them. Pure. */
-import { describeProblem, type Problem, traitsOf } from "../../base/problems/index.ts";
+import { describeProblem, type Problem } from "../../base/problems/index.ts";
 
 interface RowBase {
   /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
@@ -25,14 +25,9 @@ interface RowWords {
 }
 
 export function statusRow(name: string, problems: readonly Problem[], words: RowWords = {}): ComponentStatus {
-  const { ok = "", lead } = words;
+  const { ok = "", lead, details } = words;
   const text = problems.length > 0 ? problems.map(describeProblem).join(". Also, ") : ok;
   const summary = [lead, text].filter(Boolean).join("; ");
-  // `findings` is a released field, which the `heddle doctor` of earlier releases reads.
-  const findings = problems
-    .filter(({ code }) => traitsOf(code).isForDoctor)
-    .map((problem) => ({ summary: problem.summary, fix: problem.fix }));
-  const details = findings.length > 0 ? { ...words.details, findings } : words.details;
   const row = { summary, ...(details && { details }) };
   return problems.length > 0 ? { name, state: "degraded", ...row, problems } : { name, state: "ok", ...row };
 }
@@ -48,14 +43,6 @@ export function problemRows(
 
 export function failedRow(name: string, problem: Problem): ComponentStatus {
   return { ...statusRow(name, [problem]), state: "failed", problems: [problem] };
-}
-
-/** Returns the problems of a row of another process, which may run a release whose rows have only words. */
-export function problemsOfRow(
-  row: Pick<ComponentStatus, "state" | "summary"> & { readonly problems?: readonly Problem[] | undefined },
-): readonly Problem[] {
-  if (row.state === "ok") return [];
-  return row.problems ?? [{ code: "unclassified", summary: row.summary, fix: unknownFix }];
 }
 
 export const unknownFix = "run `heddle status` and `heddle doctor` there";

@@ -69,15 +69,7 @@ export async function list(options: ListOptions): Promise<void> {
     ...(serviceIdentity !== undefined && { servicename: serviceIdentity }),
     ...(authMethod !== undefined && { authmethod: authMethod }),
   });
-  const listed = await client.json<readonly Token[]>("GET", `/v1/acl/tokens?${filter.toString()}`);
-  // Release 0.2 ignores the filters, and a script may delete each listed token. It has neither roles nor auth methods.
-  const tokens = listed.filter(
-    ({ Policies, ServiceIdentities = [], AuthMethod }) =>
-      (policy === undefined || Policies.some(({ ID }) => ID === filter.get("policy"))) &&
-      (serviceIdentity === undefined ||
-        ServiceIdentities.some(({ ServiceName }) => ServiceName === serviceIdentity)) &&
-      (authMethod === undefined || AuthMethod !== undefined),
-  );
+  const tokens = await client.json<readonly Token[]>("GET", `/v1/acl/tokens?${filter.toString()}`);
   print(options, tokens, () =>
     table(
       ["ACCESSOR", "DESCRIPTION", "RIGHTS", "EXPIRES"],

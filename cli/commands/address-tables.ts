@@ -29,17 +29,14 @@ export function someOf(names: readonly string[], separator = ", "): string {
   return names.slice(0, namesShownMax).join(separator) + (more > 0 ? ` and ${formatNumber(more)} more` : "");
 }
 
-/** A server of an earlier release sends no counts. */
-export function poolTable(
-  pools: readonly (Omit<CountedPool, Counts> & Partial<Pick<CountedPool, Counts>>)[],
-): string {
-  const number = (text: string | undefined) => text && formatNumber(BigInt(text));
+export function poolTable(pools: readonly CountedPool[]): string {
+  const number = (text: string) => formatNumber(BigInt(text));
   const rows = pools.map(
     ({ network, pool, size, used, free, blocks, blockPrefix, blocksClaimed, byNode }) => [
       network,
       pool,
       number(size),
-      used && `${number(used)} (${(100n * BigInt(used)) / (BigInt(size) || 1n)}%)`,
+      `${number(used)} (${(100n * BigInt(used)) / (BigInt(size) || 1n)}%)`,
       number(free),
       `${number(blocks)} × /${blockPrefix}`,
       formatNumber(blocksClaimed),
@@ -49,23 +46,19 @@ export function poolTable(
       ),
     ],
   );
-  const unobserved = [...new Set(pools.flatMap((pool) => pool.unobserved ?? []))];
-  const notes = pools.flatMap(({ network, pool, quarantined = "0" }) =>
+  const unobserved = [...new Set(pools.flatMap((pool) => pool.unobserved))];
+  const notes = pools.flatMap(({ network, pool, quarantined }) =>
     quarantined === "0"
       ? []
       : [`${network} ${pool}: ${count(BigInt(quarantined), "address is", "addresses are")} in quarantine`],
   );
   if (unobserved.length > 0)
-    notes.push(
-      `not observed: USED may lack the addresses of ${someOf(unobserved)} (down, or an earlier release)`,
-    );
+    notes.push(`not observed: USED may lack the addresses of ${someOf(unobserved)} (no report)`);
   return [
     table(["NETWORK", "POOL", "ADDRESSES", "USED", "FREE", "BLOCKS", "CLAIMED", "NODES"], rows),
     ...notes,
   ].join("\n");
 }
-
-type Counts = "used" | "quarantined" | "free" | "unobserved";
 
 /** `column` is the one that differs between the rows. */
 export function containerTable(

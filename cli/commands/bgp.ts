@@ -118,7 +118,6 @@ export async function removePeer(name: string, options: RemoteOptions): Promise<
 interface BgpDetails {
   readonly sessions: readonly BgpSession[];
   readonly announced: readonly string[];
-  /** Absent in earlier releases. */
   readonly ignored?: readonly IgnoredRoute[];
   readonly withdrawn?: WithdrawnPrefixes;
   /** Prefixes that no session carries. */

@@ -51,7 +51,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
   }
   const client = connectServer(options);
   const token = await client.resetAuthority();
-  const server = (await reachableServers(client))?.servers[0];
+  const server = (await reachableServers(client))?.[0];
   const { usesLeft, expiresAtMs, readmits, id } = token;
   const known = readmits
     ? "known nodes may join with any key"

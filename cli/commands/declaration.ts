@@ -1,6 +1,6 @@
 /** `heddle plan`, `heddle apply` and `heddle set ls | rm`. */
 import { writeFileSync } from "node:fs";
-import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isErrorCode } from "../../base/errors/index.ts";
 import { nameInTenant } from "../../base/tenancy/index.ts";
 import { ago, count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
@@ -229,16 +229,7 @@ async function importFabric(path: string | undefined, options: PlanOptions): Pro
     warn([`left out ${count(leftOut, "entry")}: temporary, of another set, or not declarable`]);
 }
 
-async function ask<T>(options: RemoteOptions, method: string, route: string, body?: SetRequest): Promise<T> {
-  try {
-    const client = connect({ ...options, ...(route === "apply" && { timeoutMs: applyTimeoutMs }) });
-    return await client.json<T>(method, `/v1/heddle/${route}`, body);
-  } catch (cause) {
-    if (!isFabricError(cause, "API_RESPONSE") || cause.details["status"] !== 404) throw cause;
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      "use sets: the server runs a release before 0.5.0; upgrade the servers. Nothing was changed",
-      { cause },
-    );
-  }
+function ask<T>(options: RemoteOptions, method: string, route: string, body?: SetRequest): Promise<T> {
+  const client = connect({ ...options, ...(route === "apply" && { timeoutMs: applyTimeoutMs }) });
+  return client.json<T>(method, `/v1/heddle/${route}`, body);
 }

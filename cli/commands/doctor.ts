@@ -1,7 +1,7 @@
 /** `heddle doctor [--fix]`: lists problems on this host, each with a command that fixes it. Exit status 1 if there are any. */
 
 import { join } from "node:path";
-import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
+import type { ComponentStatus } from "../../api/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
@@ -135,13 +135,10 @@ async function fastPathNotes({ facts }: Reported): Promise<readonly string[]> {
 
 /** A failed row is always a problem, as it is for the exit status of `heddle status`. */
 function problemsOf(row: ComponentStatus): readonly Problem[] {
-  const problems = problemsOfRow(row);
+  const { problems = [] } = row;
   if (row.state === "failed")
     return problems.map((problem) => ({ ...problem, summary: `${row.name} has failed: ${problem.summary}` }));
-  // A process of an earlier release marks the row instead of its problems.
-  return problems.filter(({ code }) =>
-    code === "unclassified" ? row.details?.["findings"] : traitsOf(code).isForDoctor,
-  );
+  return problems.filter(({ code }) => traitsOf(code).isForDoctor);
 }
 
 async function askAgent(runDir: string, running: RunningProcess): Promise<Reported> {

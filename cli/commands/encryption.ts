@@ -1,5 +1,3 @@
-/** `heddle encryption [on|off]`: shows or changes the encryption between public addresses. */
-import { someOf } from "../../base/text/index.ts";
 import type { Encryption } from "../../features/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -21,12 +19,6 @@ export async function encryption(setting: "on" | "off" | undefined, options: Rem
   print(options, result, () => describe(result));
 }
 
-function describe({ setting, earlierNodes }: Encryption): string {
-  return [
-    meanings[setting],
-    ...(setting === "on" && earlierNodes.length > 0
-      ? [`These nodes do not encrypt until you upgrade them: ${someOf(earlierNodes)}`]
-      : []),
-    "`heddle status` names each plain path between public addresses.",
-  ].join("\n");
+function describe({ setting }: Encryption): string {
+  return `${meanings[setting]}\n\`heddle status\` names each plain path between public addresses.`;
 }

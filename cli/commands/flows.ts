@@ -1,7 +1,7 @@
 /** `heddle flows`: one line per flow on standard output, and on standard error everything that was not observed. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiClient, type Flow, type FlowEnd, type Flows, flowsShownMax } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { printable, printableJson } from "../../base/files/index.ts";
 import { count, formatNumber } from "../../base/text/index.ts";
 import { connect } from "../connection.ts";
@@ -42,19 +42,8 @@ export async function flows(options: FlowsOptions): Promise<void> {
   if (!options.json) for (const note of notesOf(recent)) warn(note);
 }
 
-/** @throws CONTROL_CAPABILITY_MISSING, and the errors of the route */
-export async function readFlows(client: ApiClient, query: Readonly<Record<string, string>>): Promise<Flows> {
-  try {
-    return await client.json<Flows>("GET", `/v1/heddle/flows?${new URLSearchParams(query)}`);
-  } catch (cause) {
-    if (!isFabricError(cause) || !/Unrecognized keys?: "(audit|halves|labels)"/.test(cause.message))
-      throw cause;
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      "read flows: the running process lacks audit mode and suggested policies; upgrade it to 0.5.0 first",
-      { cause },
-    );
-  }
+export function readFlows(client: ApiClient, query: Readonly<Record<string, string>>): Promise<Flows> {
+  return client.json<Flows>("GET", `/v1/heddle/flows?${new URLSearchParams(query)}`);
 }
 
 /** Ends when standard output closes. A failed request is repeated with the same cursor, so it loses nothing. */

@@ -70,7 +70,7 @@ export async function initFromBackup(file: string, options: SetupOptions): Promi
         },
       },
       async conclude() {
-        const { servers = [server] as const } = (await reachableServers(client)) ?? {};
+        const servers = (await reachableServers(client)) ?? ([server] as const);
         const word = printJoinWord(token ?? "", joinLine(servers, "node").addresses);
         const recovery = await client.recovery();
         const words = word + dockerDnsOption();

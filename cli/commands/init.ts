@@ -24,7 +24,7 @@ import { type BesideConsul, besideConsul, controlPort } from "../setup/beside-co
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
-import { type Addresses, earlierReleaseNotes, printJoinWord } from "../setup/join-word.ts";
+import { type Addresses, printJoinWord } from "../setup/join-word.ts";
 import { joinLine, placeAt, reachableServers } from "../setup/line-addresses.ts";
 import { addressNotes, listenIp, locationSettings, publicIpIn } from "../setup/location.ts";
 import { addressOf, assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
@@ -118,7 +118,7 @@ export async function init(given: InitOptions): Promise<void> {
             "print the join token: it is missing; run this command again",
           );
         const { usesLeft, expiresAtMs } = token;
-        const { servers = [server] as const } = (await reachableServers(client)) ?? {};
+        const servers = (await reachableServers(client)) ?? ([server] as const);
         const { addresses, advice } = joinLine(servers, "node");
         const forServers = joinLine(servers, "server").addresses;
         const word = printJoinWord(token.token, addresses);
@@ -140,7 +140,7 @@ export async function init(given: InitOptions): Promise<void> {
 
   heddle join ${word}${option}
 
-Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${[fromElsewhere, ...advice, ...earlierReleaseNotes(addresses)].join(" ")}
+Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.${[fromElsewhere, ...advice].join(" ")}
 
 ${furtherServers(forServers, serverToken, noEtcd, option)}`,
         };

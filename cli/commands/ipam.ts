@@ -73,7 +73,7 @@ function leaseTable(leases: readonly NamedLease[]): string {
     ["ADDRESS", "NETWORK", "CONTAINER", "ID", "INTERFACE", "AGE"],
     leases.map(({ ip, network, holder = "container", container, owner, allocatedAtMs }) => {
       const isDocker = container ? container.runtime === "docker" : owner.containerId.startsWith("docker-");
-      // An agent of an earlier release sends no names.
+      // The name of a container may be unknown.
       const id = container?.id ?? (holder === "container" && !isDocker ? owner.containerId : undefined);
       return [
         ip,

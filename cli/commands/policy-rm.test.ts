@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ApiClient } from "../../api/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
 import { remove } from "./policy-rm.ts";
 
 const policy = (name: string, namespace = "default") => ({
@@ -52,9 +51,4 @@ test("a policy of the same name in another network stays, and a warning names it
 
 test("the name of a policy keeps its meaning beside a file of that name", async () => {
   expect(await writesOf(["web"])).toEqual(["DELETE /v1/heddle/policies/default/web"]);
-});
-
-test("a server of an earlier release is not asked to remove them one by one", async () => {
-  const refusal = new FabricError("API_RESPONSE", "not found", { details: { status: 404 } });
-  await expect(writesOf(["a", "b"], refusal)).rejects.toThrow("upgrade it to 0.9.0");
 });

@@ -1,7 +1,7 @@
 /** `heddle policy rm`: by name, or by the files that `apply` took. All policies of one command go in one change. */
 import { statSync } from "node:fs";
 import type { ApiClient } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import { defaultPolicyNetwork, type ListedPolicy, loadPolicyReader } from "../../policy/index.ts";
@@ -112,14 +112,5 @@ async function removeTogether(client: ApiClient, names: readonly string[]): Prom
   const [first] = names;
   if (first === undefined) return;
   if (names.length === 1) return removeOne(client, first);
-  try {
-    await client.send("POST", "/v1/heddle/policy-removals", JSON.stringify({ policies: names }));
-  } catch (cause) {
-    if (!isFabricError(cause, "API_RESPONSE") || cause.details["status"] !== 404) throw cause;
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      "remove policies: the server cannot remove several in one change; upgrade it to 0.9.0, or remove each by its name",
-      { cause },
-    );
-  }
+  await client.send("POST", "/v1/heddle/policy-removals", JSON.stringify({ policies: names }));
 }

@@ -100,7 +100,7 @@ async function refusedBy(client: ApiClient, name: string, isAudit = false): Prom
   return { ingress: packets("ingress"), egress: packets("egress"), unobserved, unaskedNodes };
 }
 
-/** The policy is worth showing also if a process of an earlier release cannot answer. */
+/** The policy is worth showing also if this question fails. */
 function observed<T>(answer: Promise<T>): Promise<Observed<T>> {
   return answer.catch((error: unknown) => {
     if (isFabricError(error)) return { unknown: error.message };

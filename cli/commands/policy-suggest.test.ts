@@ -48,8 +48,3 @@ test("suggest blames the choice only after a complete observation", async () => 
   expect(await stderrOf({ incomplete })).toMatch(/lacks node:read.*no policy was written/s);
   expect(process.exitCode).toBe(1);
 });
-
-test("suggest asks for an upgrade of release 0.4.0", async () => {
-  const refusal = new FabricError("API_BAD_REQUEST", 'Unrecognized key: "halves"');
-  await expect(stderrOf(refusal)).rejects.toThrow("upgrade it to 0.5.0");
-});

@@ -1,7 +1,6 @@
 /** `heddle policy apply | ls`. */
 
 import type { ApiClient } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
@@ -15,7 +14,6 @@ import {
   namesakeScope,
   policyOf,
   policyWarnings,
-  usesDomainNames,
 } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -44,7 +42,7 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
   const ofClusters = listed.filter(({ origin }) => origin);
   // The server checks this too, but only for one part at a time.
   assertNetworksExist(policies, networks, ofClusters);
-  await send(agent, policies);
+  for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
   warn(skipped);
   warn(applyWarnings(policies, listed, networks, "done"));
   const audited = policies.filter(isAudit).map(nameOf);
@@ -53,22 +51,6 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
       .map((policy) => `applied policy ${nameOf(policy)}${isAudit(policy) ? " in audit mode" : ""}`)
       .join("\n"),
   );
-}
-
-/** @throws CONTROL_CAPABILITY_MISSING, and the errors of the route */
-async function send(agent: ApiClient, policies: readonly KubernetesPolicy[]): Promise<void> {
-  const isNew = policies.some((policy) => policy.metadata.annotations || usesDomainNames(policyOf(policy)));
-  const path = isNew ? `${policiesPath}?needs=annotations` : policiesPath;
-  try {
-    for (const part of parts(policies)) await agent.send("POST", path, `[${part.join()}]`);
-  } catch (cause) {
-    if (!isFabricError(cause) || !cause.message.includes('Unrecognized key: "needs"')) throw cause;
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      "apply policies: the server lacks audit mode and policies with DNS names; upgrade it to 0.5.0 first",
-      { cause },
-    );
-  }
 }
 
 function isAudit(policy: KubernetesPolicy): boolean {

@@ -83,7 +83,7 @@ export async function move(options: RemoteOptions): Promise<void> {
 
 export async function forget(server: string, options: RemoteOptions): Promise<void> {
   const client = connect({ ...options, timeoutMs: changeTimeoutMs });
-  // A server of an earlier release has no list.
+  // The list only improves the advice, so its failure must not stop the command.
   const list = () => client.json<ServerList>("GET", "/v1/heddle/servers").catch(() => undefined);
   warnOfLastServer(await list(), [server]);
   await client.send("DELETE", `/v1/heddle/servers/${encodeURIComponent(server)}`);

@@ -150,15 +150,12 @@ function describe({ name, networks, machines, tokens, quotas, problems }: Tenant
     "",
     table(
       ["QUOTA", "USED", "MAXIMUM", "COUNTS"],
-      // A server of an earlier release lacks some quotas.
-      quotaNames
-        .filter((quota) => quota in quotas)
-        .map((quota) => [
-          tenantQuotas[quota].flag,
-          shownAmount(quota, quotas[quota].used),
-          shownAmount(quota, quotas[quota].max),
-          tenantQuotas[quota].title,
-        ]),
+      quotaNames.map((quota) => [
+        tenantQuotas[quota].flag,
+        shownAmount(quota, quotas[quota].used),
+        shownAmount(quota, quotas[quota].max),
+        tenantQuotas[quota].title,
+      ]),
     ),
   ].join("\n");
 }

@@ -1,13 +1,13 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
 import type { NewJoinToken } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { isSocket, keyOfServer, trustLimits } from "../../control/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, serverAddress, wholeNumber } from "../options.ts";
 import { print, printSecret } from "../print.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
-import { earlierReleaseNotes, printJoinWord } from "../setup/join-word.ts";
+import { printJoinWord } from "../setup/join-word.ts";
 import { type JoinLine, joinLine, reachableServers, type Servers } from "../setup/line-addresses.ts";
 import { table } from "../table.ts";
 
@@ -21,7 +21,6 @@ interface CreateOptions extends RemoteOptions {
   readonly uses?: string;
   readonly ttl?: string;
   readonly address?: readonly string[];
-  readonly oneAddress?: boolean;
 }
 
 export async function create(options: CreateOptions): Promise<void> {
@@ -29,12 +28,11 @@ export async function create(options: CreateOptions): Promise<void> {
   const usesMax = options.ephemeral ? trustLimits.ephemeralUsesMax : trustLimits.tokenUsesMax;
   const given = givenServers(options);
   const reachable = await reachableServers(client);
-  const all = given ?? reachable?.servers;
-  const servers: Servers | undefined = all && options.oneAddress ? [{ address: keyOfServer(all[0]) }] : all;
+  const servers = given ?? reachable;
   const line = servers && joinLine(servers, options.ephemeral ? "template" : options.role);
   // The servers cannot tell where the operator's own addresses lead.
-  const watched = options.ephemeral && reachable?.isComplete && (given ? [] : line?.addresses);
-  const creation = client.createToken({
+  const watched = options.ephemeral && reachable && (given ? [] : line?.addresses);
+  const token = await client.createToken({
     ...(watched && { servers: watched }),
     ...(options.uses !== undefined && { uses: wholeNumber("--uses", options.uses, 1, usesMax) }),
     ...(options.ttl !== undefined && { ttlMs: duration("--ttl", options.ttl) }),
@@ -44,13 +42,6 @@ export async function create(options: CreateOptions): Promise<void> {
     ...(options.datacenter !== undefined && { datacenter: options.datacenter }),
     ...(options.tenant !== undefined && { tenant: options.tenant }),
     ...(options.readmit && { readmits: true }),
-  });
-  const token = await creation.catch((cause: unknown) => {
-    if (!isFabricError(cause, "API_BAD_REQUEST") || !cause.message.includes("Unrecognized key")) throw cause;
-    throw new FabricError(cause.code, "create a token of this kind: the server runs an earlier release", {
-      fix: "upgrade all servers, and restart them",
-      cause,
-    });
   });
   const { usesLeft, expiresAtMs, node, datacenter, tenant } = token;
   const nodes =
@@ -70,10 +61,8 @@ export async function create(options: CreateOptions): Promise<void> {
 }
 
 /** @throws CLI_USAGE */
-function givenServers({ address = [], oneAddress }: CreateOptions): Servers | undefined {
+function givenServers({ address = [] }: CreateOptions): Servers | undefined {
   const refused = (why: string) => new FabricError("CLI_USAGE", `read --address: ${why}`);
-  if (oneAddress && address.length > 1)
-    throw refused("--one-address allows only one; name one, or omit that option");
   if (address.length > trustLimits.lineAddressesMax)
     throw refused(`a line has at most ${trustLimits.lineAddressesMax} addresses; name fewer`);
   const [first, ...others] = address.map((text) => {
@@ -109,7 +98,7 @@ function tokenAdvice(
           `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
-  lines.push(...advice, ...(datacenter === undefined ? earlierReleaseNotes(addresses) : []));
+  lines.push(...advice);
   if (role && servers?.[0].publicAddress)
     lines.push("A server behind NAT also needs --public-address with its own address.");
   if (secret !== token)

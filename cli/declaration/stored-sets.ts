@@ -7,7 +7,7 @@ import type { RemoteOptions } from "../options.ts";
 
 const listTimeoutMs = 3000;
 
-/** Returns no names if the server is unreachable, too old or refuses: a warning must not stop its command. */
+/** Returns no names if the server is unreachable or refuses: a warning must not stop its command. */
 export async function storedSetNames(options: RemoteOptions): Promise<readonly string[]> {
   try {
     const client = connect({ ...options, timeoutMs: listTimeoutMs });

@@ -173,7 +173,6 @@ export function agentOptions(command: Command): Command {
       "--naming <scheme...>",
       "also answer the DNS names of skydns (domain skydns.local) or mesos (domain mesos); SCHEME=DOMAIN sets another domain",
     )
-    .addOption(new Option("--dialect <name...>", "former name of --naming").hideHelp())
     .option(
       "--stub-zones",
       "with --naming skydns: forward DNS zones to the servers in SkyDNS's keys below dns/stub",

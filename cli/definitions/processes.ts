@@ -145,7 +145,6 @@ export function defineProcesses(program: Command): void {
       "--naming <scheme...>",
       "DNS naming schemes, as for the agent; on a server, mesos or mesos=DOMAIN turns on the HTTP API of Mesos-DNS",
     )
-    .addOption(new Option("--dialect <name...>", "former name of --naming").hideHelp())
     .option("--http <host:port>", "listen address for the HTTP API", "127.0.0.1:8500")
     .option(
       "--server-http <host:port>",

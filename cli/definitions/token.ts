@@ -62,7 +62,6 @@ export function defineToken(program: Command): void {
       "--address <host...>",
       "names or addresses for the join line, such as that of a load balancer (default: those of all servers)",
     )
-    .option("--one-address", "print a join line with only its first address, for packages before 0.9.0")
     .action(async (options) => (await import("../commands/token.ts")).create(options));
   remote(define(token, "ls", "list valid tokens", "heddle token ls")).action(async (options) =>
     (await import("../commands/token.ts")).list(options),

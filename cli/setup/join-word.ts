@@ -1,7 +1,6 @@
 /**
  * The argument of `heddle join`: a join token and addresses of servers, as `TOKEN@HOST:PORT,HOST:PORT`. The word has no character
- * that a shell interprets, so an IPv6 address stands without brackets, and the port is always there. Releases before 0.9.0
- * accept only a word with one address.
+ * that a shell interprets, so an IPv6 address stands without brackets, and the port is always there.
  */
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -21,13 +20,6 @@ export interface JoinWord {
 /** `servers` are in the form of `--server`. */
 export function printJoinWord(token: string, servers: Addresses): string {
   return `${token}@${servers.join(",").replace(/[[\]]/g, "")}`;
-}
-
-/** Returns a sentence if the word with these addresses needs the current release. */
-export function earlierReleaseNotes(servers: Addresses): readonly string[] {
-  return servers.length > 1
-    ? ["Packages before 0.9.0 need the line of `heddle token create --one-address`."]
-    : [];
 }
 
 /** Also accepts the whole printed command. @throws CLI_USAGE; the message does not contain the text, which is a secret */

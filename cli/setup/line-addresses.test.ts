@@ -40,16 +40,16 @@ test("reachableServers() begins with this server, and ends with the missing ones
     { address: "10.0.0.3:8502", state: "present", isSelf: true },
     { address: "127.0.0.1:8502", state: "present" },
   ];
-  expect(await reachableServers(serverWith({ ...listens, servers }))).toEqual({
-    servers: [servers[2], servers[1], servers[0]],
-    isComplete: true,
-  });
+  expect(await reachableServers(serverWith({ ...listens, servers }))).toEqual([
+    servers[2],
+    servers[1],
+    servers[0],
+  ]);
 });
 
-test("reachableServers() takes the one address of a server of 0.8.0, and none of a server on loopback", async () => {
-  expect(await reachableServers(serverWith({ ...listens, publicAddress: "203.0.113.3" }))).toEqual({
-    servers: [{ address: "10.0.0.3:8502", publicAddress: "203.0.113.3:8502" }],
-    isComplete: false,
-  });
+test("reachableServers() takes the one address of a server that is starting, and none of a server on loopback", async () => {
+  expect(await reachableServers(serverWith({ ...listens, publicAddress: "203.0.113.3" }))).toEqual([
+    { address: "10.0.0.3:8502", publicAddress: "203.0.113.3:8502" },
+  ]);
   expect(await reachableServers(serverWith({ ...listens, address: "127.0.0.1" }))).toBeUndefined();
 });

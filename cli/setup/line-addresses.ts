@@ -2,7 +2,7 @@
 import type { ApiClient, ProcessStatus } from "../../api/index.ts";
 import { isLoopback, joinHostPort, parseIp } from "../../base/addr/index.ts";
 import { ipOf, isForeignPrivate, keyOfServer, type ServerPlace, trustLimits } from "../../control/index.ts";
-import { type AdvertisedServer, type HostUses, hostAddress, isWildcard } from "../../daemon/index.ts";
+import { type AdvertisedServer, hostAddress, isWildcard } from "../../daemon/index.ts";
 import type { Addresses } from "./join-word.ts";
 
 /** The server of this host comes first, and missing servers come last. */
@@ -41,40 +41,33 @@ export function joinLine(servers: Servers, kind: "node" | "template" | "server")
   };
 }
 
-export interface ReachableServers {
-  readonly servers: Servers;
-  /** False for a server before 0.9.0, which states only its own address. */
-  readonly isComplete: boolean;
-}
-
 /**
  * Returns the servers of the fabric; undefined if other hosts cannot reach the one of this host. Never rejects, because the
  * caller must still print its token.
  */
-export function reachableServers(client: ApiClient): Promise<ReachableServers | undefined> {
+export function reachableServers(client: ApiClient): Promise<Servers | undefined> {
   return client
     .status()
     .then(serversIn)
     .catch(() => undefined);
 }
 
-async function serversIn({ components }: ProcessStatus): Promise<ReachableServers | undefined> {
+async function serversIn({ components }: ProcessStatus): Promise<Servers | undefined> {
   const detailsOf = (row: string) => components.find(({ name }) => name === row)?.details ?? {};
   const { address, port, advertised, publicAddress, servers = [] } = detailsOf("control");
   if (typeof address !== "string" || typeof port !== "number") return undefined;
   const listen = { ip: parseIp(address), port };
-  const uses = detailsOf("host")["uses"] as HostUses | undefined;
-  // Servers of 0.6.0 do not state their address.
-  const own = typeof advertised === "string" ? parseIp(advertised) : uses?.underlay[0];
+  const own = typeof advertised === "string" ? parseIp(advertised) : undefined;
   const ip = isWildcard(listen) ? (own ?? (await hostAddress())) : listen.ip;
   if (isLoopback(ip)) return undefined;
   const listed = servers as readonly Omit<AdvertisedServer, "isCrowded">[];
   const self = listed.find(({ isSelf }) => isSelf);
-  if (!self) return { servers: [placeAt(ip, port, publicAddress as string | undefined)], isComplete: false };
+  // A server that is starting does not list itself yet.
+  if (!self) return [placeAt(ip, port, publicAddress as string | undefined)];
   const others = listed
     .filter((server) => server !== self && !isOnLoopback(server))
     .sort((a, b) => Number(a.state === "missing") - Number(b.state === "missing"));
-  return { servers: [self, ...others], isComplete: true };
+  return [self, ...others];
 }
 
 export function placeAt(ip: string, port: number, publicIp = ip): ServerPlace {

@@ -55,13 +55,13 @@ test("the lookups of a replica that has ended without a flow count too", () => {
   expect(suggested([web(), ended]).mayAsk("example.org")).toBe(true);
 });
 
-const { lookups: _, ...ofEarlierRelease } = web();
+const { lookups: _, ...withoutLookups } = web();
 
 test.each([
   [web({ answered: ["intranet"] }), named, "no policy can have intranet"],
   [web(), flow({ names: ["one.example.org", "intranet"] }), "no policy can have intranet"],
   [web({ isFull: true }), named, "too many to keep"],
-  [ofEarlierRelease, named, "an earlier release"],
+  [withoutLookups, named, "no node reports"],
   [web({ isOlderThanAgent: true }), flow(), "before the agent started"],
 ])("queries are not limited unless all names can be listed (%#)", (container, seen, cause) => {
   const { mayAsk, gaps, notes, comments } = suggested([container], [seen]);

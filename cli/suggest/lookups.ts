@@ -30,7 +30,7 @@ export function queryLimitOf(
   const unwritable = listed(answered.filter((name) => !isUsableName(name)));
   const obstacle =
     (unwritable && `no policy can have ${unwritable}`) ||
-    (unreported && `an earlier release does not report the lookups of ${unreported}`) ||
+    (unreported && `no node reports the lookups of ${unreported}`) ||
     (full && `the lookups of ${full} were too many to keep`) ||
     (older && `${older} may have looked up an address before the agent started`);
   if (obstacle) return { obstacle, names: [] };

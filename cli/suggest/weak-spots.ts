@@ -32,7 +32,7 @@ export function weakSpots(subjects: readonly Subject[]): string[] {
     ],
     [
       [...workloads].filter(lacksJob).flatMap(names),
-      (list) => `no label names the Nomad job of ${list}; upgrade the agent, and watch a later run`,
+      (list) => `no label names the Nomad job of ${list}; watch a later run`,
     ],
     [
       forgetful.map(({ name }) => name),

@@ -25,7 +25,7 @@ export const aboutItem = "about";
 export interface ExporterInfo extends TrustSummary {
   /** Address pools, for a warning about overlaps. */
   readonly pools: readonly string[];
-  /** The running servers. Releases before 0.8.0 send none. */
+  /** The running servers. */
   readonly servers?: readonly ServerPlace[];
 }
 

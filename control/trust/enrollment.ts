@@ -64,7 +64,7 @@ export class Enrollment {
 
 /**
  * Returns the server's authority (PEM) that the token names; for an ephemeral token, also its successors. Sends no secret.
- * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED, CONTROL_CAPABILITY_MISSING
+ * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED
  */
 export async function authorityOfToken(
   server: string,
@@ -84,12 +84,6 @@ export function authorityIn(
   server: string,
   { fingerprint, isEphemeral }: JoinToken,
 ): string {
-  if (isEphemeral && !reply.admitsEphemeral)
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      `join through server ${server}: its release does not know ephemeral tokens`,
-      { fix: "upgrade all servers", details: { server } },
-    );
   const accepted = withSuccessors(fingerprint, isEphemeral ? reply.successions : []);
   const authorities = reply.certificates.filter((each) => accepted.includes(fingerprintOf(each)));
   // Only the first certificate of a text was compared.

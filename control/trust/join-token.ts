@@ -2,7 +2,7 @@
  * The join token that an operator copies from a server to a new node: `heddle1.<id>.<secret>.<fingerprint>`. The secret
  * admits the node. The fingerprint is that of the authority's key, so the node can verify its servers from the first
  * connection. The store has only the secret's SHA-256: 256 random bits need no slow hash. The token of a server begins
- * with `heddle1-server`, and an ephemeral one with `heddle1-ephemeral`, which earlier releases refuse.
+ * with `heddle1-server`, and an ephemeral one with `heddle1-ephemeral`.
  */
 import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
@@ -65,7 +65,7 @@ export function parseServerToken(text: string): JoinToken {
 
 /**
  * Returns the stored form of a digest that admits a tenant's node: that of a token's secret, or of the node's key. It equals
- * no digest that a server before 0.9.0 computes, so such a server cannot admit the node as an ordinary one.
+ * no digest of an ordinary node, so the node is not admitted as one if its record loses the tenant.
  */
 export function boundTo(tenant: string | undefined, digest: string): string {
   return tenant === undefined ? digest : `${tenant}:${digest}`;

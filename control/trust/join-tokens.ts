@@ -29,7 +29,7 @@ export interface TokenRecord {
   readonly tenant?: string;
   /**
    * The addresses of servers in the line of an ephemeral token. Empty if the operator has named others, and absent if they
-   * are unknown, as before release 0.9.0.
+   * are unknown.
    */
   readonly servers?: readonly string[];
   /** Absent in the token of a node. */
@@ -59,7 +59,7 @@ export interface TokenSpec {
 
 const ttlDefaultMs = 3600_000;
 const ephemeralTtlDefaultMs = 365 * 24 * 3600_000;
-/** Each kind has its own, so that an earlier release takes none for the token of an ordinary node. */
+/** Each kind has its own, so that none is taken for the token of an ordinary node. */
 const prefixes = [tokensPrefix, serverTokensPrefix, ephemeralTokensPrefix];
 
 export function isUsable({ usesLeft, expiresAtMs }: TokenRecord, nowMs: number): boolean {

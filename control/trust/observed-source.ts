@@ -14,7 +14,7 @@ export function sourceOf(text: string): Ip | undefined {
   return isIp(host) ? parseIp(host) : undefined;
 }
 
-/** Asks with a node's certificate. @throws CONTROL_UNAVAILABLE, and a refusal by a server of 0.8.0 or earlier */
+/** Asks with a node's certificate. @throws CONTROL_UNAVAILABLE */
 export async function askForSource(server: string, tls: ServerTls): Promise<Ip | undefined> {
   const { source } = await ask(server, tls, renewalService.observe, create(ObserveRequestSchema), action);
   return sourceOf(source);

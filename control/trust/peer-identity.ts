@@ -2,7 +2,7 @@
  * The identity in a peer's certificate: one URI in SPIFFE's form, `spiffe://<fabric>/node/<name>/<generation>` or
  * `spiffe://<fabric>/server/<name>`. A link from another datacenter has the form of a node, with `link` for `node`.
  *
- * The node of a tenant has the further path `/tenant/<tenant>`. Servers before 0.9.0 cannot read that, and so refuse the node.
+ * The node of a tenant has the further path `/tenant/<tenant>`.
  *
  * A revocation increments the node's generation. Certificates of an earlier generation are refused, whatever any clock
  * says.

@@ -14,7 +14,7 @@ export interface JoiningServer {
   readonly isProbe: boolean;
   /** Empty if the server joins at `address`. */
   readonly publicAddress: string;
-  /** Hexadecimal; empty up to 0.7.0. */
+  /** Hexadecimal. */
   readonly greeting: string;
   /** The `ADDRESS:PORT` from which the request has come. */
   readonly source: string;

@@ -1,6 +1,6 @@
 /**
  * Tokens that admit a server. Their text and their records differ from those of nodes, so that neither kind is taken for
- * the other, also not by an earlier release.
+ * the other.
  *
  * A joining server sends a random claim, which it has stored before. A use of the token belongs to that claim until the
  * token expires, so a server that lost the reply can ask again, and nobody else can.

@@ -16,7 +16,7 @@ import type { StoredSetting } from "./shared-settings.ts";
 const aclModes = ["off", "allow", "deny"] as const;
 export type AclMode = (typeof aclModes)[number];
 
-/** Holds the fabric's mode. Earlier releases ignore the key, and keep it in their backups. */
+/** Holds the fabric's mode.  */
 export const aclModeKey = "acl/default-policy";
 
 /** A value that this release does not know must not open the fabric. */
@@ -26,7 +26,7 @@ function readMode(text: string | undefined): AclMode | undefined {
 
 /**
  * Returns the setting `acl`, with the `policy` that this server enforces until it stops: its option, or else the fabric's.
- * @param ofJoin returns the policy of a fabric whose other servers run a release that stores none
+ * @param ofJoin returns the policy of a fabric whose store does not have it yet
  */
 export async function aclSetting(
   store: Store,

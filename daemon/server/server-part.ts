@@ -53,8 +53,8 @@ export interface ServerHooks {
   serverForgotten?(): void;
   /** Writes the policies of a backup. One part has this hook. */
   changePolicies?(change: PolicyChange): Promise<void>;
-  /** Returns the ranges of the routes, which no pool may overlap: all, or those of one network. */
-  routedRanges?(network?: string): readonly Cidr[];
+  /** Returns the ranges of the routes, which no pool may overlap. */
+  routedRanges?(): readonly Cidr[];
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */

@@ -9,7 +9,7 @@ const encryption = z
       .describe(
         "`unset`: an earlier release created the fabric, and its nodes do not encrypt by themselves.",
       ),
-    earlierNodes: z.array(z.string()).describe("Nodes whose release ignores the setting."),
+    earlierNodes: z.array(z.string()).describe("Always empty. The commands of release 0.10.0 read it."),
   })
   .register(models, { id: "Encryption" });
 

@@ -50,7 +50,6 @@ function problemsOf({
     isLive: !(isThird && isDown),
     isInMaintenance: false,
     isOverdue: false,
-    canReport: true,
     status: nodeStatusShape.parse({ rows: [], ...(losesPackets && !isThird && failingPaths(["s3"])) }),
   }));
   const members = [{ address: "192.0.2.3:8504", state: member }];

@@ -29,7 +29,6 @@ export function readNodeFacts(
       isOverdue: overdue.has(name),
       isRevoked: fabric.isRevoked === true,
       isEphemeral: fabric.isEphemeral === true,
-      canReport: true,
       status: hasReports && share?.isCurrent ? share.value : undefined,
     };
   });

@@ -18,8 +18,6 @@ export interface NodeFacts {
   readonly isOverdue: boolean;
   readonly isRevoked?: boolean;
   readonly isEphemeral?: boolean;
-  /** False if its release sends no reports. */
-  readonly canReport: boolean;
   /** The time at which it stopped serving. */
   readonly sinceMs?: number;
   /** Undefined unless its current session has sent one. */
@@ -52,10 +50,7 @@ export function examineNodes(
       ...overdue.map(overdueProblem),
       ...rowProblems(nodes, causes),
     ],
-    unobserved: [
-      ...unobserved(unreported, false, "an earlier release reports nothing; upgrade the agent"),
-      ...unobserved(unreported, true, "no report yet, or its server runs an earlier release"),
-    ],
+    unobserved: unobserved(unreported),
   };
 }
 
@@ -141,13 +136,9 @@ function hasOwnProblems(row: string, { paths, bgp, shortages }: NodeStatus): boo
   return causes !== undefined && causes.length > 0;
 }
 
-function unobserved(
-  all: readonly NodeFacts[],
-  canReport: boolean,
-  reason: string,
-): FabricStatus["unobserved"] {
-  const names = all.filter((node) => node.canReport === canReport).map(({ name }) => name);
+function unobserved(all: readonly NodeFacts[]): FabricStatus["unobserved"] {
+  const names = all.map(({ name }) => name);
   if (names.length === 0) return [];
   const subject = `components, paths and used addresses of ${count(names.length, "node")}`;
-  return [{ subject, reason, nodes: names.slice(0, fabricStatusLimits.listedMax) }];
+  return [{ subject, reason: "no report yet", nodes: names.slice(0, fabricStatusLimits.listedMax) }];
 }

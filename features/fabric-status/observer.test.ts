@@ -5,7 +5,7 @@ import { parseCidr } from "../../base/addr/index.ts";
 import { fabricStatusLimits, reportLimits } from "../../daemon/process/limits.ts";
 import { Recovery } from "../../ipam/index.ts";
 import { nodeMaintenanceCheck, Rights } from "../../registry/index.ts";
-import { failingPaths, observedFabric } from "../../test/fixtures/observed-fabric.ts";
+import { failingPaths, failingRow, observedFabric } from "../../test/fixtures/observed-fabric.ts";
 
 async function start(...nodes: string[]) {
   const fabric = await observedFabric();
@@ -27,13 +27,13 @@ function pool(cidr: string, used: number) {
   return { network: "shop", pool: parseCidr(cidr), ...claims, ...counts };
 }
 
-test("a node of an earlier release is marked as not observed, and is no problem", async () => {
+test("a node that has not reported yet is marked as not observed, and is no problem", async () => {
   const fabric = await start("h1");
   await fabric.join("old");
   expect(await fabric.read()).toMatchObject({
     state: "ok",
-    nodes: [{ state: "ok" }, { name: "old", version: "0.3.0", state: "unobserved" }],
-    unobserved: [{ nodes: ["old"], reason: expect.stringContaining("upgrade") }],
+    nodes: [{ state: "ok" }, { name: "old", state: "unobserved" }],
+    unobserved: [{ nodes: ["old"], reason: "no report yet" }],
   });
 });
 
@@ -84,7 +84,7 @@ test("a node that is down is the only problem, not its checks, paths and BGP ses
   await fabric.check("h2", "web");
   fabric.report("h1", failingPaths(["h2"]));
   const bgp = { sessions: 1, established: 0, failing: [{ peer: "h2", address: "127.0.0.1", state: "Idle" }] };
-  fabric.report("h3", { rows: [{ name: "bgp", summary: "idle" }], bgp });
+  fabric.report("h3", { rows: [failingRow("bgp", "idle")], bgp });
   await fabric.stop("h2");
   await fabric.clock.advance(reportLimits.reportEveryMs);
   const { problems, nodes } = await fabric.read();
@@ -165,18 +165,6 @@ describe("a node with a session and no report", () => {
     await fabric.clock.advance(reportLimits.reportEveryMs);
     expect(await fabric.problems()).toMatchObject(starting);
   });
-
-  test.each(["node", "server"])("is no problem if its %s runs an earlier release", async (which) => {
-    const fabric = await start();
-    await fabric.join("h1", which === "node" ? undefined : {});
-    if (which === "server") await fabric.joinEarlierServer();
-    await fabric.clock.advance(reportLimits.reportEveryMs);
-    await fabric.stop("h1");
-    await fabric.clock.advance(reportLimits.reportEveryMs);
-    await fabric.connect("h1");
-    await fabric.clock.advance(2 * reportLimits.firstReportMs);
-    expect(await fabric.problems()).toEqual([]);
-  });
 });
 
 test("maintenance is listed, and covers the node's checks and its reboot", async () => {
@@ -209,7 +197,7 @@ test("causes precede their consequences, and equal rows of several nodes are one
   const fabric = await start("h1", "h2", "h3");
   await fabric.check("h1", "web", { output: "404 Not Found" });
   const rows = [
-    { name: "names", summary: "no service has a name", fix: "give the agent a token", sinceMs: 9 },
+    { ...failingRow("names", "no service has a name"), fix: "give the agent a token", sinceMs: 9 },
   ];
   fabric.report("h1", { rows });
   fabric.report("h2", { rows, certificateUntilMs: fabric.clock.wallMs() + 3600_000 });
@@ -219,10 +207,7 @@ test("causes precede their consequences, and equal rows of several nodes are one
     failing: [{ peer: "tor", address: "192.0.2.1", state: "Idle" }],
   };
   fabric.report("h3", {
-    rows: [
-      { name: "bgp", summary: "" },
-      { name: "later", summary: "odd" },
-    ],
+    rows: [failingRow("bgp", ""), failingRow("later", "odd")],
     bgp,
   });
   const link = {
@@ -252,7 +237,7 @@ test("a network is full when all its pools are, or when a node gets no block", a
   fabric.pools.push(pool("10.0.1.0/29", 1));
   expect(await fabric.problems()).toEqual([]);
   const shortages = [{ network: "shop", pools: ["10.0.0.0/29", "10.0.1.0/29"] }];
-  fabric.report("h1", { rows: [{ name: "ipam", summary: "full", sinceMs: 3 }], shortages });
+  fabric.report("h1", { rows: [{ ...failingRow("ipam", "full"), sinceMs: 3 }], shortages });
   expect(await fabric.problems()).toMatchObject([{ ...full, node: "h1", sinceMs: 3 }]);
 });
 

@@ -18,8 +18,7 @@ type Witness = NonNullable<NodeStatus["paths"]>["failing"][number] & { readonly 
 /** From this number of failing peers on, a node is the common cause. */
 const commonCausePeers = 2;
 
-const notProbed =
-  "each is new, or one of its nodes runs an earlier release or blocks probes; `heddle node ls` has the reasons";
+const notProbed = "each is new, or one of its nodes blocks probes; `heddle node ls` has the reasons";
 
 /** Counts a suspended path as failing from the moment at which its other node is live again. */
 export function withResumedPaths(nodes: readonly NodeFacts[]): readonly NodeFacts[] {

@@ -212,7 +212,7 @@ function unobservedOf({ servers, store: { engine, members } }: ServerFacts): Fab
   return [
     ...silent.map((server) => ({
       subject: `components of server ${labelOf(server, servers)}`,
-      reason: `it runs ${server.version} and has sent no report; upgrade it if that is an earlier release`,
+      reason: "no report yet",
     })),
     ...(unasked.length > 0
       ? [{ subject: `${engine} at ${someOf(unasked)}`, reason: "not probed; list every member in --store" }]

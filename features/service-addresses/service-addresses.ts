@@ -89,7 +89,6 @@ export class ServiceAddresses {
     options.publicAddresses?.onChange(() => this.#balance());
     view.onChange((change) => this.#read(change));
     if (view.ready) this.#read({ puts: view.items, deletes: [] });
-    // A server of an earlier version refuses the view. There are no service addresses then.
     else
       detach(
         "follow a service address",

@@ -20,7 +20,7 @@ export interface EncryptionFacts extends Pick<NodeDesired, "remotes" | "networks
 interface PlainPath {
   readonly node: string;
   /** `link`: the nodes share one. `setting`: encryption is not on. `handshake`: none has succeeded yet. */
-  readonly cause: "link" | "setting" | "backend" | "release" | "handshake";
+  readonly cause: "link" | "setting" | "backend" | "handshake";
   /** For `backend`. */
   readonly network?: string;
 }
@@ -59,7 +59,7 @@ function plainPaths(
   { sites, networks }: EncryptionFacts,
 ): PlainPath[] {
   const { name: node, tunnel, prefixes } = remote;
-  const { reach, isEarlier } = sites.others.get(node) ?? {};
+  const { reach } = sites.others.get(node) ?? {};
   if (!sites.arePublic(node)) return [];
   const carried = networks.filter(({ name }) => prefixes.some(({ network }) => network === name));
   const isTunnelPlain = path ? path.isPlain : true;
@@ -73,7 +73,7 @@ function plainPaths(
     if (reach === "link") return [{ node, cause: "link" }];
     if (sites.view.encryption !== "on") return [{ node, cause: "setting" }];
     if (bypasses) return [{ node, cause: "backend", network: network.name }];
-    return [{ node, cause: isEarlier ? "release" : "handshake" }];
+    return [{ node, cause: "handshake" }];
   });
   return [...new Map(exposed.map((each) => [`${each.cause} ${each.network}`, each])).values()];
 }
@@ -89,12 +89,6 @@ function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionF
         code,
         summary: `${readable}, because the backend of network ${someOf([...new Set(paths.map(({ network = "" }) => network))])} cannot use WireGuard`,
         fix: "move its containers to a network with the backend auto, and remove it",
-      };
-    case "release":
-      return {
-        code,
-        summary: `${readable}, because an earlier release does not encrypt it`,
-        fix: "upgrade the agent there",
       };
     case "handshake":
       return ownFault

@@ -394,5 +394,5 @@ const filtered = {
 
 const unpublished = {
   summary: "no server has published this node's key",
-  fix: "check the connection, and upgrade the servers",
+  fix: "check the connection to the servers",
 };

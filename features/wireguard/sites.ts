@@ -34,8 +34,6 @@ type Tunnel = NonNullable<RemoteNode["tunnel"]>;
 type Senders = NonNullable<NodeDesired["vxlanSenders"]>;
 
 export interface OtherNode extends FarFacts {
-  /** Its release ignores the setting of the fabric. */
-  readonly isEarlier: boolean;
   /** The ports that a handshake needs, in words; undefined if neither node is known to accept one. */
   readonly ports: string | undefined;
 }
@@ -141,20 +139,16 @@ export class Sites {
     const reach = reachOf(self, node, surroundings);
     const address = tunnelAddress(self, node);
     const own = tunnelAddress(self, self);
-    const isEarlier = false;
     const rule = vxlanRule({
       reach,
-      isEarlier,
       encrypts: this.view.encryption === "on",
-      hasEdge: this.hasEdge,
-      hasEncryptedNetwork: this.hasEncryptedNetwork,
       isDeclared: [self, node].some(({ wireguard }) => wireguard?.publicAddress),
       hasPublicUnderlay: own !== undefined && isPublicIp(own),
     });
     const ends = [portOf(name, address, node.wireguard), portOf(self.name, own, self.wireguard)].flat();
     // Sorted, so that both nodes report the same words.
     const ports = ends.length > 0 && reach !== "link" ? ends.toSorted().join(" and ") : undefined;
-    return { reach, rule, address, isEarlier, ports };
+    return { reach, rule, address, ports };
   }
 }
 

@@ -30,15 +30,15 @@ function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): Carry
     return tunnel.kind === "unable" ? unable(`${plain.why}; ${tunnel.why}`) : tunnel;
   if (tunnel.kind === "unable" || context.foreignLinks.has(vxlanDevice)) return plain;
   const candidate = candidateOf(remote, plain.entries, context);
-  if (!candidate) return remote.lacksProbes ? plain : tunnel;
-  const isProven = candidate.lacksProbes || context.proven.has(pathKey(candidate));
+  if (!candidate) return tunnel;
+  const isProven = context.proven.has(pathKey(candidate));
   const entries = isProven ? withDirectRoute(tunnel.entries, plain.entries, context) : tunnel.entries;
   return { kind: "entries", entries, candidate };
 }
 
 /** Undefined where the prober cannot work: it needs a next hop of the same family, and sends greetings over IPv4. */
 function candidateOf(
-  { name: node, underlay, lacksProbes }: RemoteNode,
+  { name: node, underlay }: RemoteNode,
   [entry]: readonly TableEntry[],
   { self, network }: BackendContext,
 ): DirectCandidate | undefined {
@@ -48,16 +48,7 @@ function candidateOf(
   const family = cidrFamily(to);
   const source = sourceIn({ self, network }, to);
   if (!source || via === undefined || link === undefined || familyOf(via) !== family) return undefined;
-  return {
-    node,
-    network: network.name,
-    family,
-    source,
-    via,
-    link,
-    tunnelHop,
-    ...(lacksProbes && { lacksProbes }),
-  };
+  return { node, network: network.name, family, source, via, link, tunnelHop };
 }
 
 /** An address of the network from this node's blocks. Without a block, only the host itself sends. */

@@ -6,7 +6,7 @@
  * - `local`, `outbound` and `query` enter by the probe link, and lead to a container, to another node and to DNS.
  * - `answer` is sent by the host from the address of DNS.
  * - `inbound` comes from another node by the real backend. This node invites it by a path probe from the container's
- *   address. A node ignores the invitation if it has no containers, no running agent or an earlier release.
+ *   address. A node ignores the invitation if it has no containers or no running agent.
  *
  * `inbound` is judged only while it arrives, and `outbound` only while it has a route, so a cut path is never blamed on
  * this host. The caller runs the intervals.

@@ -96,7 +96,7 @@ export function monitoredPaths(fabric: MonitoredFabric): MonitoredPath[] {
         ends: { network: network.name, source, destinations },
       });
     }
-    const coversMesh = remote.answersProbes && paths.values().some(({ backend }) => backend === "wireguard");
+    const coversMesh = paths.values().some(({ backend }) => backend === "wireguard");
     const needsMesh = self.wireguard?.isOptional ? remote.tunnel?.avoidsVxlan : remote.tunnel !== undefined;
     return [...paths.values(), ...(needsMesh && !coversMesh ? [meshPath(remote)] : [])];
   });

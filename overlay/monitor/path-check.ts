@@ -12,10 +12,7 @@ export interface PathFault {
   readonly cause: "silent" | "size";
   /** For `size`: the largest packet that passes. */
   readonly sizeBytes?: number;
-  /**
-   * Percentage of lost probes, if others are answered. The cause is then `silent`, as earlier servers know only two
-   * causes.
-   */
+  /** Percentage of lost probes, if others are answered. The cause is then `silent`. */
   readonly lossPercent?: number;
   /** Wall time of the first miss. */
   readonly sinceMs: number;

@@ -153,15 +153,6 @@ describe("a path", () => {
     expect(rig.run(0)).toMatchObject({ state: "failing", hasRoute: false });
   });
 
-  test("to an earlier release is not probed until its upgrade", () => {
-    const { answersProbes: _answers, ...earlier } = node(1);
-    const rig = new Rig([earlier]);
-    expect(rig.run(30)).toMatchObject({ state: "unprobed", reason: "its release answers no probes" });
-    expect(rig.monitor.probes).toBe(0);
-    rig.monitor.follow(fabricOf([node(1)]));
-    expect(rig.run(2)).toMatchObject({ state: "working" });
-  });
-
   test("is unobserved if the host's own firewall drops the probes", () => {
     const rig = new Rig();
     rig.passes = () => refuse("EPERM");

@@ -163,12 +163,12 @@ export class PathMonitor {
     this.#targets = new Map();
     for (const path of monitoredPaths(fabric)) {
       const known = gone.get(path.key);
-      const isKept = known !== undefined && canAnswer(known.path) === canAnswer(path);
+      const isKept = known !== undefined;
       const hasChanged = known?.path.backend !== path.backend || known.path.fullBytes !== path.fullBytes;
       const target = isKept ? Object.assign(known, { path }) : newTarget(path);
       this.#targets.set(path.key, target);
       if (isKept) gone.delete(path.key);
-      else if (canAnswer(path)) this.#enqueue(target);
+      else this.#enqueue(target);
       // Another backend or size has not been tested yet.
       if (isKept && hasChanged) this.#queues.hurry(target);
     }
@@ -187,7 +187,7 @@ export class PathMonitor {
   async readTraffic(traffic: Pick<Traffic, "connections">): Promise<void> {
     const fitsOneInterval = this.#targets.size <= monitorLimits.busyPathsMax;
     await this.#use.read(traffic, this.#remotes, fitsOneInterval, (node) => {
-      for (const target of this.#byNode.get(node) ?? []) if (canAnswer(target.path)) this.#enqueue(target);
+      for (const target of this.#byNode.get(node) ?? []) this.#enqueue(target);
     });
   }
 
@@ -361,11 +361,6 @@ function isSilent(target: Target): boolean {
   return fault?.cause === "silent" && fault.lossPercent === undefined && target.errno === undefined;
 }
 
-function canAnswer({ ends, remote }: MonitoredPath): boolean {
-  return ends === undefined || remote.answersProbes === true;
-}
-
 function newTarget(path: MonitoredPath): Target {
-  const suppression = canAnswer(path) ? undefined : "its release answers no probes";
-  return { path, check: new PathCheck(), block: 0, suppression };
+  return { path, check: new PathCheck(), block: 0, suppression: undefined };
 }

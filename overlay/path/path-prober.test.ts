@@ -37,8 +37,6 @@ class Segment {
   sent = 0;
   /** The nodes that see traffic, with the other end, such as `1 n2`. */
   readonly wanted = new Set<string>();
-  /** These nodes' packets look like those of release 0.7.0, and their paths never rest. */
-  readonly earlier = new Set<number>();
   readonly #sockets = new Map<string, (source: Ip, payload: Uint8Array) => void>();
   readonly #nodes = new Map<number, Node>();
 
@@ -48,7 +46,7 @@ class Segment {
       openPacketPort: (at, receive) => {
         const key = `${n} ${at.link} ${at.ip}`;
         this.#sockets.set(key, receive);
-        return { send: (packet) => this.#carry(n, at.link, packet), close: () => this.#sockets.delete(key) };
+        return { send: (packet) => this.#carry(at.link, packet), close: () => this.#sockets.delete(key) };
       },
     };
     const node: Node = {
@@ -56,7 +54,7 @@ class Segment {
         budget: new ProbeBudget(this.clock),
         kernel,
         clock: this.clock,
-        demand: { isWanted: (name) => this.earlier.has(n) || this.wanted.has(`${n} ${name}`) },
+        demand: { isWanted: (name) => this.wanted.has(`${n} ${name}`) },
         onChange: () => node.changes++,
       }),
       changes: 0,
@@ -70,18 +68,11 @@ class Segment {
     return node;
   }
 
-  #carry(from: number, over: string, packet: OutgoingPacket): void {
+  #carry(over: string, packet: OutgoingPacket): void {
     this.sent++;
     if (over === "eth0" && !this.passes(packet)) return;
     const n = packet.nextHop.split(".").at(-1);
-    const {
-      asks: _asks,
-      lost: _lost,
-      isStale: _isStale,
-      ...known
-    } = JSON.parse(Buffer.from(packet.payload).toString());
-    const payload = this.earlier.has(from) ? Buffer.from(JSON.stringify(known)) : packet.payload;
-    this.#sockets.get(`${n} ${over} ${packet.destination}`)?.(packet.source, payload);
+    this.#sockets.get(`${n} ${over} ${packet.destination}`)?.(packet.source, packet.payload);
   }
 
   stop(): void {
@@ -129,20 +120,6 @@ describe("PathProber", () => {
     expect(nodes.map(reasons)).toEqual(
       Array(2).fill(["direct: packets between fabric addresses pass in both directions"]),
     );
-  });
-
-  test("keeps the direct path to a node of an earlier release until its upgraded agent answers in the tunnel", async () => {
-    segment.passes = ownSourceOnly;
-    const node = segment.node(1, []);
-    node.prober.follow(selfOf(1), [{ ...candidate(1, 2), lacksProbes: true }], links);
-    await segment.clock.advance(10_000);
-    expect(reasons(node)).toEqual(["direct: its release routes directly without probes"]);
-    node.prober.follow(selfOf(1), [candidate(1, 2)], links);
-    await segment.clock.advance(10_000);
-    expect(isDirect(node)).toBe(true);
-    segment.node(2, [1]);
-    await segment.clock.advance(2000);
-    expect(isDirect(node)).toBe(false);
   });
 
   test("never proves a path on which the network drops foreign sources", async () => {
@@ -286,15 +263,6 @@ describe("PathProber", () => {
       const again = start(1);
       await segment.clock.advance(5000);
       expect(again.prober.proven.size).toBe(29);
-    });
-
-    test("a node of release 0.7.0 gets a probe in every interval", async () => {
-      segment.earlier.add(2);
-      await rested();
-      let probes = 0;
-      segment.passes = (packet) => oneWay(packet) || ++probes > 0;
-      await segment.clock.advance(20_000);
-      expect(probes).toBe(20);
     });
   });
 

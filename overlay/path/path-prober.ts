@@ -10,8 +10,7 @@
  * the fabric.
  *
  * A path gets a probe in every interval while it is wanted (path-demand.ts), while it is being proven, and while a packet is
- * overdue. Those probes ask for an answer, because the other node may see no reason to hurry. All other paths rest. A node
- * of a release before 0.8.0 answers no requests and trusts the announced interval, so the path to it never rests.
+ * overdue. Those probes ask for an answer, because the other node may see no reason to hurry. All other paths rest.
  *
  * Cost per interval: `restingProbesMax` probes on an idle node, and at most `quickProbesMax` more, however many nodes share the link.
  */
@@ -58,7 +57,6 @@ export const pathDefaults = {
 export type PathLimits = Readonly<typeof pathDefaults>;
 
 const unproven: PathChoice = { way: "vxlan", reason: "the direct path is not proven yet" };
-const assumed: PathChoice = { way: "direct", reason: "its release routes directly without probes" };
 export const probePorts = { sourcePort: 7273, port: 7272 } as const;
 const protocol = { ...probePorts, encode: encodeProbe, decode: decodeProbe };
 
@@ -83,8 +81,6 @@ export interface DirectCandidate {
   readonly link: string;
   /** The other node's IPv4 underlay address, which is its neighbour entry on the VXLAN device. */
   readonly tunnelHop: Ip;
-  /** The other node's release uses this path without proof, so this node must too. */
-  readonly lacksProbes?: true;
 }
 
 /** The path to a node on a common link, and the reason for it. */
@@ -109,8 +105,6 @@ interface Target {
   readonly nonce: string;
   readonly startedAtMs: number;
   state: PathState;
-  /** In use without proof: while the node lacks probes, and after its upgrade until its VXLAN device works. */
-  isAssumed: boolean;
   /** The interval that the last probe has announced for the next one. It never moves to a later one. */
   dueIn: number;
   /** Defined while the probes ask for answers. */
@@ -184,8 +178,7 @@ export class PathProber {
     });
   }
 
-  #reason({ candidate, state, failure, isAssumed }: Target): string {
-    if (isAssumed) return assumed.reason;
+  #reason({ candidate, state, failure }: Target): string {
     if (state.isProven) return "packets between fabric addresses pass in both directions";
     if (firstOf(candidate.family, this.#self?.fabric ?? []) === undefined)
       return "this node has no fabric address for the check of the direct path";
@@ -206,15 +199,13 @@ export class PathProber {
       if (known && isDeepStrictEqual(known, candidate)) continue;
       const nonce = randomBytes(8).toString("hex");
       const state = newPathState(this.#limits, nowMs);
-      const isAssumed = candidate.lacksProbes ?? this.#targets.get(key)?.isAssumed ?? false;
-      const recorded = recordPath(undefined, isAssumed ? assumed : unproven, this.#options.clock.wallMs());
+      const recorded = recordPath(undefined, unproven, this.#options.clock.wallMs());
       this.#forget(key);
       this.#targets.set(key, {
         candidate,
         nonce,
         startedAtMs: nowMs,
         state,
-        isAssumed,
         recorded,
         dueIn: Number.POSITIVE_INFINITY,
         hasAnswered: false,
@@ -244,9 +235,7 @@ export class PathProber {
         const { state } = target;
         if (state.isProven && message.lost !== undefined && message.lost === state.received?.nonce)
           this.#update(target, afterLoss(state, this.#limits, nowMs));
-        this.#endAssumption(target);
-        // An earlier release cannot ask, and needs this node's addresses after its start.
-        if (message.asks !== false) this.#answer(target);
+        if (message.asks) this.#answer(target);
       }
       return;
     }
@@ -262,14 +251,6 @@ export class PathProber {
     if (target.hasAnswered || intervals <= 1 || !Number.isFinite(intervals)) return;
     target.hasAnswered = true;
     this.#probe(target, false);
-  }
-
-  /** A greeting comes through the tunnel, so the tunnel to that node works. */
-  #endAssumption(target: Target): void {
-    if (!target.isAssumed || target.candidate.lacksProbes) return;
-    target.isAssumed = false;
-    target.recorded = recordPath(target.recorded, unproven, this.#options.clock.wallMs());
-    this.#settle();
   }
 
   /**
@@ -339,9 +320,8 @@ export class PathProber {
   }
 
   #paceOf(target: Target, nowMs: number): Pace {
-    const { received, isProven } = target.state;
-    if (received?.answersRequests === false || this.#needsAnswers(target, nowMs)) return "quick";
-    return isProven ? 1 : this.#limits.quietIntervals;
+    if (this.#needsAnswers(target, nowMs)) return "quick";
+    return target.state.isProven ? 1 : this.#limits.quietIntervals;
   }
 
   #probe(target: Target, asks: boolean): void {
@@ -375,8 +355,7 @@ export class PathProber {
   #update(target: Target, state: PathState): void {
     const hasChanged = state.isProven !== target.state.isProven;
     target.state = state;
-    if (!hasChanged || target.candidate.lacksProbes) return;
-    target.isAssumed = false;
+    if (!hasChanged) return;
     const choice: PathChoice = { way: state.isProven ? "direct" : "vxlan", reason: this.#reason(target) };
     target.recorded = recordPath(target.recorded, choice, this.#options.clock.wallMs());
     this.#settle();
@@ -384,9 +363,7 @@ export class PathProber {
 
   /** Notifies when the set of proven paths has changed. */
   #settle(): void {
-    const proven = [...this.#targets]
-      .filter(([, { state, isAssumed }]) => state.isProven || isAssumed)
-      .map(([key]) => key);
+    const proven = [...this.#targets].filter(([, { state }]) => state.isProven).map(([key]) => key);
     if (proven.length === this.#proven.size && proven.every((key) => this.#proven.has(key))) return;
     this.#proven = new Set(proven);
     this.#options.onChange();

@@ -23,7 +23,6 @@ export interface PathState {
   /** The other node's last packet; absent while it is silent. */
   readonly received?: Pick<ProbePacket, "nonce" | "everyMs"> & {
     readonly atMs: number;
-    readonly answersRequests: boolean;
   };
 }
 
@@ -42,8 +41,6 @@ export interface ProbePacket {
   readonly isStale?: true;
   /** Time until the sender's next packet. */
   readonly everyMs: number;
-  /** Present if the sender answers requests. */
-  readonly asks?: boolean;
 }
 
 export const pathStateDefaults = {
@@ -71,8 +68,8 @@ export function afterPacket(
   limits: PathStateLimits,
   nowMs: number,
 ): PathState {
-  const { nonce, everyMs, asks } = packet;
-  const received = { atMs: nowMs, nonce, everyMs, answersRequests: asks !== undefined };
+  const { nonce, everyMs } = packet;
+  const received = { atMs: nowMs, nonce, everyMs };
   if (packet.heard === ownNonce) {
     const answeredAtMs = packet.isStale ? (state.answeredAtMs ?? nowMs) : nowMs;
     const next = { ...state, received, answers: state.answers + 1, answeredAtMs };
@@ -92,13 +89,11 @@ export function afterSilence(
   requests: Requests | undefined,
 ): PathState {
   const { received, answeredAtMs = nowMs } = state;
-  if (received === undefined) return state;
-  const expected = received.answersRequests ? requests : { sinceMs: 0, everyMs: received.everyMs };
-  if (!expected) return state;
-  const timeoutMs = limits.missingMax * expected.everyMs;
+  if (received === undefined || !requests) return state;
+  const timeoutMs = limits.missingMax * requests.everyMs;
   // The packet that was missing before the first request counts too.
   const isTimedOut = (lastMs: number) =>
-    nowMs - Math.max(lastMs, expected.sinceMs - expected.everyMs) >= timeoutMs;
+    nowMs - Math.max(lastMs, requests.sinceMs - requests.everyMs) >= timeoutMs;
   const isLost = isTimedOut(received.atMs) || (state.isProven && isTimedOut(answeredAtMs));
   return isLost ? afterLoss(state, limits, nowMs) : state;
 }

@@ -7,8 +7,8 @@ export type ProbeMessage = {
   readonly to: string;
   /** The sender's fabric addresses, where it receives probes. */
   readonly addresses: readonly Ip[];
-  /** The sender wants a probe at once. Releases before 0.8.0 neither send the field nor answer it. */
-  readonly asks?: boolean;
+  /** The sender wants a probe at once.  */
+  readonly asks: boolean;
 } & (
   | ({ readonly kind: "probe"; readonly network: string } & ProbePacket)
   /** Sent through the tunnel. `lost` is the sender's nonce of a path that it has left, because nothing arrives on it. */
@@ -29,7 +29,7 @@ export function decodeProbe(bytes: Uint8Array): ProbeMessage | undefined {
     if (typeof from !== "string" || typeof to !== "string") return undefined;
     const addresses = addressesOf(rest["addresses"]);
     const { network, nonce, heard, everyMs, asks, lost, isStale } = rest;
-    const sender = { from, to, addresses, ...(typeof asks === "boolean" && { asks }) };
+    const sender = { from, to, addresses, asks: asks === true };
     if (kind === "greeting") return { kind, ...sender, ...(typeof lost === "string" && { lost }) };
     if (kind !== "probe" || typeof network !== "string" || typeof nonce !== "string") return undefined;
     if (typeof everyMs !== "number" || !(everyMs > 0)) return undefined;

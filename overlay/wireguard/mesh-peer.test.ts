@@ -110,20 +110,6 @@ describe("a path between sites", () => {
       expect([end.tunnel.isVxlanClosed, end.report.isPlain]).toEqual([true, undefined]);
   });
 
-  test("returns to VXLAN at once with a node that was rolled back, and stays there through its next upgrade", async () => {
-    const pair = await new Pair("fallback").rounds(10);
-    const [a] = pair.ends;
-    expect(a.tunnel).toMatchObject({ avoidsVxlan: true, isVxlanClosed: true });
-    pair.passes = () => false;
-    for (const rule of ["only", "fallback"] as const) {
-      a.member = member("b", rule, "public");
-      for (const rounds of [0, 50]) {
-        await pair.rounds(rounds);
-        expect([a.tunnel.avoidsVxlan, a.tunnel.isVxlanClosed]).toEqual([false, undefined]);
-      }
-    }
-  });
-
   test("takes a private address only after the node has answered there", async () => {
     const pair = await new Pair("proof", "private").rounds(30, "wireguard");
     expect(pair.avoidsVxlan).toEqual([true, true]);

@@ -70,9 +70,6 @@ test("a zone or the server's address joins two private ranges, but not for a hos
 const declared: PairFacts = {
   reach: "public",
   encrypts: true,
-  isEarlier: false,
-  hasEdge: true,
-  hasEncryptedNetwork: false,
   isDeclared: true,
   hasPublicUnderlay: false,
 };
@@ -81,15 +78,10 @@ test.each([
   [{}, "closed"],
   [{ isDeclared: false }, "fallback"],
   [{ encrypts: false }, "open"],
-  [{ isEarlier: true, hasPublicUnderlay: true }, "open"],
-  [{ isEarlier: true }, "proof"],
   [{ reach: "link" }, "open"],
   [{ reach: "private" }, "proof"],
   [{ reach: "own" }, "closed"],
   [{ reach: "unknown" }, "closed"],
-  [{ reach: "unknown", isEarlier: true }, "closed"],
-  [{ reach: "unknown", isEarlier: true, hasEdge: false }, "only"],
-  [{ isEarlier: true, hasEdge: false, hasEncryptedNetwork: true }, "open"],
   [{ reach: "unknown", isDeclared: false }, "fallback"],
   [{ reach: "unknown", isDeclared: false, hasPublicUnderlay: true }, "closed"],
   [{ reach: "unknown", encrypts: false }, "trial"],
@@ -110,7 +102,6 @@ const firstContact = {
 
 test.each([
   ["open", "link", { hasMet: true, isFiltered: true }, "allowed"],
-  ["only", "public", { hasMet: true, isFiltered: true }, "required"],
   ["proof", "private", { hasMet: true }, "allowed"],
   ["closed", "public", {}, "forbidden"],
   [

@@ -30,22 +30,20 @@ import { firstOf, outerFamily } from "../underlay.ts";
 export type Reach = "link" | "public" | "private" | "unknown" | "own";
 
 /**
- * - `only`: VXLAN without a proof, because the other node runs no WireGuard and answers no probe of the mesh
  * - `open`: VXLAN from the start, and WireGuard while only that answers
  * - `trial`: the same, but VXLAN is given up for good unless it answers
  * - `proof`: WireGuard from the start, and VXLAN while that answers
  * - `fallback`: like `closed`, but like `proof` while no handshake has ever succeeded
  * - `closed`: only WireGuard
  */
-export type VxlanRule = "only" | "open" | "trial" | "proof" | "fallback" | "closed";
+export type VxlanRule = "open" | "trial" | "proof" | "fallback" | "closed";
 
 /**
- * - `required`: VXLAN is used, whatever was known about the path
  * - `allowed`: VXLAN is used while it answers
  * - `unproven`: the same for a path that is in use; after that it is not probed again
  * - `forbidden`: a path that is in use is left as soon as WireGuard answers
  */
-export type Permission = "required" | "allowed" | "unproven" | "forbidden";
+export type Permission = "allowed" | "unproven" | "forbidden";
 
 export interface Evidence {
   /** A message of the other node has ever arrived through WireGuard. */
@@ -90,12 +88,6 @@ export interface PairFacts {
   readonly reach: Reach;
   /** The setting of the fabric is on. */
   readonly encrypts: boolean;
-  /** The other node's release ignores the setting. */
-  readonly isEarlier: boolean;
-  /** A node of the fabric has `--public-address` or `--relay`, so earlier releases run WireGuard too. */
-  readonly hasEdge: boolean;
-  /** A network is encrypted, which also makes earlier releases run WireGuard. */
-  readonly hasEncryptedNetwork: boolean;
   /** One of the two nodes has `--public-address`. */
   readonly isDeclared: boolean;
   readonly hasPublicUnderlay: boolean;
@@ -153,16 +145,14 @@ export function reachOf(self: Place, node: Place, { routes, bridges = [], server
 }
 
 export function vxlanRule(facts: PairFacts): VxlanRule {
-  const { reach, encrypts, isEarlier, hasEdge, hasEncryptedNetwork, isDeclared, hasPublicUnderlay } = facts;
-  if (isEarlier && !hasEdge) return hasEncryptedNetwork ? "open" : "only";
+  const { reach, encrypts, isDeclared, hasPublicUnderlay } = facts;
   if (!encrypts) return reach === "unknown" ? "trial" : "open";
   switch (reach) {
     case "link":
       return "open";
     case "private":
-      return isEarlier ? "open" : "proof";
+      return "proof";
     case "public":
-      if (isEarlier) return hasPublicUnderlay ? "open" : "proof";
       return isDeclared ? "closed" : "fallback";
     case "unknown":
       return isDeclared || hasPublicUnderlay ? "closed" : "fallback";
@@ -175,13 +165,12 @@ export function vxlanRule(facts: PairFacts): VxlanRule {
 
 /** Returns true if a pair takes VXLAN before anything has answered. */
 export function startsOnVxlan(rule: VxlanRule = "open"): boolean {
-  return rule === "only" || rule === "open" || rule === "trial";
+  return rule === "open" || rule === "trial";
 }
 
 /** Says whether a pair may use VXLAN now. */
 export function vxlanVerdict(rule: VxlanRule, reach: Reach, evidence: Evidence): VxlanVerdict {
   const { hasMet, hasAnswered, isSameSite, hasWaited, hasDevice, hasRelay, usesVxlan, isFiltered } = evidence;
-  if (rule === "only") return { permission: "required", holdsBackWireguard: false };
   if (rule === "open" || rule === "proof") return { permission: "allowed", holdsBackWireguard: false };
   const mayFallBack = rule === "fallback" && !hasMet;
   const holdsBackWireguard =

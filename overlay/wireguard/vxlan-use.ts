@@ -3,8 +3,7 @@
  * time is counted in rounds.
  *
  * Always holds:
- * - Packets return from WireGuard to VXLAN only after VXLAN has answered, so both nodes must allow it. The exception is
- *   a node that has returned to a release without the mesh: it never answers, so all that was known about its path is void.
+ * - Packets return from WireGuard to VXLAN only after VXLAN has answered, so both nodes must allow it.
  * - A rule that closes VXLAN loses no packet. Each node leaves VXLAN when WireGuard answers, and accepts VXLAN until the
  *   other node says through WireGuard that it has left too.
  */
@@ -42,7 +41,6 @@ export class VxlanUse {
     this.#isAvoided = isAvoided;
     this.#isUsedByPeer = !isAvoided;
     this.#roundsAvoided = isAvoided ? drainRounds : 0;
-    this.permit(permission);
   }
 
   get isAvoided(): boolean {
@@ -83,11 +81,6 @@ export class VxlanUse {
 
   permit(permission: Permission): void {
     this.#permission = permission;
-    if (permission !== "required") return;
-    this.#isAvoided = false;
-    this.#isUsedByPeer = true;
-    this.#roundsAvoided = 0;
-    this.#failures = 0;
   }
 
   /** Notes what the other node says about its own routes. It cannot open a port that is closed. */
@@ -105,7 +98,6 @@ export class VxlanUse {
     if (this.#failures >= silentRoundsMax) this.#isAvoided = true;
     if (this.#answered >= this.#proofRounds && this.#permission === "allowed") this.#isAvoided = false;
     if (isNarrow || (byHop && this.#permission === "forbidden")) this.#isAvoided = true;
-    if (this.#permission === "required") this.#isAvoided = false;
     if (!wasAvoided) this.#proofRounds = proofRounds;
     this.#roundsAvoided = this.#isAvoided ? this.#roundsAvoided + 1 : 0;
   }

@@ -31,7 +31,6 @@ export function node(number: number, blocks: readonly Cidr[] = [blockOf(number)]
   return {
     ...host,
     name: `n${number}`,
-    answersProbes: true,
     prefixes: blocks.map((cidr) => ({ network: "shop", cidr })),
   };
 }

@@ -107,9 +107,8 @@ function backupRefused(): FabricError {
   );
 }
 
-/** `heddle snapshot save` up to release 0.2 verifies only JSON lines. Unlike Consul's command, it sends no User-Agent. */
-function packerOf({ query, request }: Call): typeof packSnapshot {
-  const format = query.get("format") || (request.headers["user-agent"] === undefined ? "lines" : "consul");
+function packerOf({ query }: Call): typeof packSnapshot {
+  const format = query.get("format") || "consul";
   if (format === "lines") return packSnapshot;
   if (format === "consul") return packForConsul;
   throw badRequest(`Invalid format ${JSON.stringify(format)}: expected "consul" or "lines"`);

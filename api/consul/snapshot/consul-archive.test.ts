@@ -86,11 +86,11 @@ test("encodes only as fast as the client reads, and stops when it leaves", async
 });
 
 test.each([
-  ["Consul's command", { "user-agent": "Go-http-client/1.1" }, "meta.json"],
-  ["the command of release 0.2", {}, '{"heddle"'],
-])("serves %s the format that it verifies", async (_client, headers, start) => {
+  ["", "meta.json"],
+  ["?format=lines", '{"heddle"'],
+])("GET /v1/snapshot%s returns an archive that begins with %s", async (query, start) => {
   const { http } = await startApi();
-  const [response] = await once(get(`http://127.0.0.1:${http.port}/v1/snapshot`, { headers }), "response");
+  const [response] = await once(get(`http://127.0.0.1:${http.port}/v1/snapshot${query}`), "response");
   expect(gunzipSync(await buffer(response)).toString("latin1", 0, start.length)).toBe(start);
 });
 

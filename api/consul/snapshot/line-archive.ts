@@ -1,5 +1,5 @@
 /**
- * A snapshot as JSON lines: the format of complete stores, and of all snapshots up to release 0.2.
+ * A snapshot as JSON lines: the format of complete stores, and of old snapshots.
  *
  *   {"heddle":"snapshot","version":1,"datacenter":…,"revision":…,"at":…}     version 2: with "content":"whole"
  *   {"key":…,"value":base64}            one per record

@@ -8,13 +8,6 @@ export const controlCodes = [
    */
   "CONTROL_AUTHORITY_LOST",
   /**
-   * The request needs a feature that the named nodes or servers lack. `heddle down --rollback` returns this error
-   * when the earlier release lacks a feature in use.
-   * Fix: Upgrade them (docs/operations/upgrade.md); `heddle node ls` shows the versions. Remove a node that will
-   * not return with `heddle node forget`. Before a rollback, run the commands that the error names, or add `--force`.
-   */
-  "CONTROL_CAPABILITY_MISSING",
-  /**
    * The control client or server is closed or stopping.
    * Fix: None is needed: agents connect to another server by themselves.
    */
@@ -96,8 +89,8 @@ export const controlCodes = [
   "CONTROL_NODE_NAME_TAKEN",
   /**
    * A server cannot pass a question of `heddle trace` to the agent of a node. The message says why: the node has
-   * no agent connected to this server, or its agent is of an earlier release.
-   * Fix: Start or upgrade that agent.
+   * no connected agent, or a tenant's machine has asked that of another owner.
+   * Fix: Start that agent, or ask from another node.
    */
   "CONTROL_NODE_UNREACHED",
   /**

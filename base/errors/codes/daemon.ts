@@ -7,7 +7,7 @@ export const daemonCodes = [
    */
   "DAEMON_CANNOT_GROW",
   /**
-   * `heddle node leave` changed nothing: containers are attached, no server of this release is connected, or the process
+   * `heddle node leave` changed nothing: containers are attached, no server is connected, or the process
    * is also a server.
    * Fix: Remove the containers, or pass `--force`. Without a server, run `heddle down --purge` on the node and `heddle
    * node forget --force NAME` on another host.

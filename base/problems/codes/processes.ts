@@ -10,8 +10,6 @@ export const processProblems = {
   "consul-written-after-switch": {},
   /** A host runs Consul without Heddle after the switch, so its clients get outdated data. */
   "consul-used-after-switch": {},
-  /** A feature is in use that the release of some process lacks. */
-  "release-lacks-feature": {},
   /** The process recently ran out of file descriptors. */
   "descriptors-exhausted": {},
   /** An agent or a server has its maximum of watchers, and refuses further blocking queries of the clients that have most. */
@@ -46,6 +44,4 @@ export const processProblems = {
   "part-starting": {},
   /** A part of the process cannot tell its status or its metrics. */
   "part-unreadable": {},
-  /** The reporting process runs a release without codes. */
-  unclassified: {},
 } as const;

@@ -84,7 +84,7 @@ export type AuthoritiesReply = Message<"heddle.control.v1.AuthoritiesReply"> & {
   successions: Succession[];
 
   /**
-   * False up to 0.7.0.
+   * Always true. Only release 0.10.0 reads it.
    *
    * @generated from field: bool admits_ephemeral = 3;
    */
@@ -202,7 +202,7 @@ export type AdmitServerRequest = Message<"heddle.control.v1.AdmitServerRequest">
   publicAddress: string;
 
   /**
-   * Identifies the attempt, and is what the server sends on etcd's ports. Empty up to 0.7.0.
+   * Identifies the attempt, and is what the server sends on etcd's ports.
    *
    * @generated from field: string greeting = 8;
    */
@@ -545,28 +545,28 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
   kernel: string;
 
   /**
-   * The agent answers NodeQuestion; agents of earlier releases do not.
+   * The agent answers NodeQuestion. Only release 0.10.0 reads it.
    *
    * @generated from field: bool answers = 15;
    */
   answers: boolean;
 
   /**
-   * Names from control/release/capabilities.ts. Releases up to 0.2.0 send none.
+   * Only release 0.10.0 reads them (control/release/previous-release.ts).
    *
    * @generated from field: repeated string capabilities = 16;
    */
   capabilities: string[];
 
   /**
-   * The claims of `epoch` in the agent's journal. Releases up to 0.8.0 neither send nor check them.
+   * The claims of `epoch` in the agent's journal.
    *
    * @generated from field: repeated heddle.control.v1.HeldClaim claims = 17;
    */
   claims: HeldClaim[];
 
   /**
-   * The last renewal of `epoch` that the agent knows; 0 if none. Releases up to 0.9.0 neither send nor check it.
+   * The last renewal of `epoch` that the agent knows; 0 if none.
    *
    * @generated from field: uint64 renewal = 18;
    */
@@ -574,15 +574,12 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
 
   /**
    * The agent has seen `store_id` on etcd or Consul, so an embedded store with that id is a copy from before its move.
-   * Releases up to 0.9.0 neither send nor check it.
    *
    * @generated from field: bool store_is_shared = 19;
    */
   storeIsShared: boolean;
 
   /**
-   * Absent for agents of earlier releases.
-   *
    * @generated from field: heddle.control.v1.Wireguard wireguard = 40;
    */
   wireguard?: Wireguard | undefined;
@@ -755,7 +752,7 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
   unconfirmed: string[];
 
   /**
-   * Number of renewals of the node lease; 0 up to 0.9.0.
+   * Number of renewals of the node lease.
    *
    * @generated from field: uint64 renewal = 13;
    */
@@ -1161,7 +1158,7 @@ export type RegistrationsAck = Message<"heddle.control.v1.RegistrationsAck"> & {
   error: string;
 
   /**
-   * The services that the server has left out, by ID, with the JSON of the error. Releases up to 0.8.0 ignore it.
+   * The services that the server has left out, by ID, with the JSON of the error.
    *
    * @generated from field: map<string, string> refused = 5;
    */
@@ -1177,7 +1174,6 @@ export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*
 
 /**
  * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
- * Releases up to 0.3.0 send none and ignore it.
  *
  * @generated from message heddle.control.v1.Report
  */
@@ -1812,7 +1808,7 @@ export const Control: GenService<{
     output: typeof HttpResponsePartSchema;
   },
   /**
-   * Like Http, for all short requests of an agent. Servers with the capability "http-batches" have it.
+   * Like Http, for all short requests of an agent.
    *
    * @generated from rpc heddle.control.v1.Control.HttpBatches
    */
@@ -1881,7 +1877,7 @@ export const Enrollment: GenService<{
     output: typeof AdmitServerReplySchema;
   },
   /**
-   * Answers a server that does not reach this one's member of etcd. Releases up to 0.8.0 lack it.
+   * Answers a server that does not reach this one's member of etcd.
    *
    * @generated from rpc heddle.control.v1.Enrollment.Observe
    */
@@ -1918,7 +1914,7 @@ export const Renewal: GenService<{
     output: typeof CertificateReplySchema;
   },
   /**
-   * Returns the source of the call. Releases up to 0.8.0 lack it.
+   * Returns the source of the call.
    *
    * @generated from rpc heddle.control.v1.Renewal.Observe
    */

@@ -10,7 +10,6 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import { isAbsent } from "../../agent/ask-node.ts";
 import { SharedChannels } from "../../agent/own-channel.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { AskNodeRequestSchema } from "../../proto/gen/fabric_pb.ts";
@@ -90,4 +89,9 @@ export class OtherServers {
       };
     return this.#credentials.tls;
   }
+}
+
+/** True if the server that was asked has no session of the node. */
+function isAbsent(error: unknown): boolean {
+  return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === "absent";
 }

@@ -67,7 +67,13 @@ export class NodeQuestions {
     if (!pending) return;
     this.#pending.delete(number);
     pending.timer.cancel();
-    if (error !== "") pending.reject(decodeError(error) ?? nodeUnreachable(this.#node, "older"));
+    if (error !== "")
+      pending.reject(
+        decodeError(error) ??
+          new FabricError("CONTROL_PROTOCOL", `ask node "${this.#node}": its agent sent an unknown error`, {
+            fix: "install the same release on all nodes",
+          }),
+      );
     else if (Buffer.byteLength(json) > this.#limits.answerMaxBytes)
       pending.reject(this.#tooMuch("answerMaxBytes", "ask for less"));
     else pending.resolve(json);
@@ -105,16 +111,16 @@ export async function askNode(
   return session.ask(json, order);
 }
 
-/** `absent`: another server may have the session. `disconnected`: none has it. `older`: the agent answers no questions. */
-export function nodeUnreachable(node: string, reason: "absent" | "disconnected" | "older"): FabricError {
-  const why =
-    reason === "older"
-      ? { summary: "its agent runs an older version", fix: "upgrade the agent" }
-      : { summary: "its agent is not connected", fix: "start the agent" };
-  return new FabricError("CONTROL_NODE_UNREACHED", `ask node "${node.slice(0, 80)}": ${why.summary}`, {
-    fix: why.fix,
-    details: { node: node.slice(0, 80), reason },
-  });
+/** `absent`: another server may have the session. `disconnected`: none has it.  */
+export function nodeUnreachable(node: string, reason: "absent" | "disconnected"): FabricError {
+  return new FabricError(
+    "CONTROL_NODE_UNREACHED",
+    `ask node "${node.slice(0, 80)}": its agent is not connected`,
+    {
+      fix: "start the agent",
+      details: { node: node.slice(0, 80), reason },
+    },
+  );
 }
 
 /** Begins the name under which a server passes a question on (calls/other-servers.ts). */

@@ -118,7 +118,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #expectsFullSync = false;
   /** Created for the first question, because most agents are never asked. */
   #questions: NodeQuestions | undefined;
-  #answersQuestions = false;
 
   constructor(stream: SessionStream, context: SessionContext) {
     const { clock, limits, hub } = context;
@@ -206,7 +205,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
   async ask(json: string, order?: QuestionOrder): Promise<string> {
     const { clock, limits } = this.#context;
     if (this.#phase.kind !== "open" || !this.#agent) throw nodeUnreachable(this.#agent?.name ?? "", "absent");
-    if (!this.#answersQuestions) throw nodeUnreachable(this.#agent.name, "older");
     this.#questions ??= new NodeQuestions(this.#agent.name, clock, limits, (value, wanted) => {
       const slot = `question/${value.number}`;
       if (wanted === "at once") return this.#sendQueue.send(slot, { case: "question", value });
@@ -296,7 +294,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const held = readClaims(hello);
     table.add(agent, this);
     this.#agent = agent;
-    this.#answersQuestions = hello.answers;
     if (agent.tenant !== undefined) {
       const { hub, admit } = await this.#context.confinementOf(agent, agent.tenant);
       if (this.#isClosed()) return;

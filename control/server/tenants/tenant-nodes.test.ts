@@ -141,12 +141,12 @@ test("its views have nothing of another tenant, and follow changes", async () =>
 });
 
 test("it asks only the machines of its tenant, and gets no report on public addresses", async () => {
-  const { node, servers, server } = await open();
+  const { node, server } = await open();
   const answers = { onQuestion: async () => "here" };
   const { client } = await node("p1", "physics");
   await node("p2", "physics", answers);
   await node("n1", undefined, answers);
-  const ask = (target: string) => askOtherNode(client, { servers }, { target, json: "" });
+  const ask = (target: string) => askOtherNode(client, { target, json: "" });
   await expect(ask("p2")).resolves.toBe("here");
   await expect(ask("n1")).rejects.toThrow("asks only that tenant's machines");
   server.report(JSON.stringify({ servers: [], publicAddresses: { summary: "genomics-web" } }));

@@ -74,7 +74,7 @@ export function catalogViewSources(
   const readers: Record<string, (rest: string) => ViewReader | undefined> = {
     "service/": (name) => {
       const read = serviceItems();
-      // Agents of earlier releases take every instance of a peer group for a member.
+      // A stored service of a client may have a name that is reserved now, and must not pass for a member of a peer group.
       const instances = () =>
         registry.service(name).filter(({ service }) => reservedUse(service) === undefined);
       const reader: ViewReader = () => ({ topics: [{ kind: "service", name }], items: read(instances()) });

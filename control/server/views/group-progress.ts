@@ -35,7 +35,7 @@ const policiesTopic: Topic = { kind: "networkPolicies" };
 const reportsTopic: Topic = { kind: "service", name: evaluatedGroups.service };
 
 /**
- * Sent with each GroupProgressItem. Agents of earlier releases read every item of a service's view as an instance, for
+ * Sent with each GroupProgressItem. Agents may read every item of a service's view as an instance, for
  * their policies and, after a restart, for DNS. These are the fields that they read, of an instance without an address.
  */
 const instanceWithoutAddress = {
@@ -194,7 +194,7 @@ function reportOf(registry: RegistryReads, node: string): string {
   return evaluatedGroups.of(registry, node) ?? "";
 }
 
-/** Agents skip a policy of release 0.2.0 whose network has a colon. */
+/** Agents skip an old stored policy whose network has a colon. */
 function groupIdsOfListed(listed: ListedPolicy): readonly string[] {
   const policy = policyOf(listed);
   return isOfCluster(policy) === (listed.origin !== undefined) ? groupIdsOf(policy) : [];

@@ -174,12 +174,7 @@ export const connectionPart = agentPart({
         published,
         recordsChanged: () => recordChanges.notify(),
         reportChanged: () => reporter.changed(),
-        ask: (target: string, json: string) =>
-          askOtherNode(
-            client,
-            { servers: servers.others(client.state.address), ...(trust && { trust }) },
-            { target, json },
-          ),
+        ask: (target: string, json: string) => askOtherNode(client, { target, json }),
       },
       start: () => {
         failover.begin();

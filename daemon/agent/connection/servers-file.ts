@@ -1,6 +1,6 @@
 /**
  * The file in which an agent keeps the servers that it has learned. It is only a cache: without it, the agent starts with
- * `--server` and learns the others again. Releases before 0.6.0 ignore it.
+ * `--server` and learns the others again.
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";

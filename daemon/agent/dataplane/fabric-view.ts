@@ -192,10 +192,9 @@ export function desiredOf(
     const fabric = view.nodes.get(name)?.fabric;
     if (name === self.name || !fabric) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
-    const probes = { answersProbes: true as const };
     const isShared = underlay.some((ip) => shared.has(ip) || self.underlay.includes(ip));
     const sharing = isShared && { sharesAddress: true as const };
-    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...probes, ...sharing });
+    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...sharing });
   }
   const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
   return {

@@ -65,9 +65,7 @@ export class AddressUses {
   }
 }
 
-/** Earlier releases lack the question, and a tenant's machine may ask only its own kind. The catalog alone decides then. */
+/** A tenant's machine may ask only its own kind. The catalog alone decides then. */
 function isNeverAnswered(error: unknown): boolean {
-  if (isFabricError(error, "CONTROL_PROTOCOL")) return true;
-  const reason = isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"];
-  return reason === "older" || reason === "tenant";
+  return isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === "tenant";
 }

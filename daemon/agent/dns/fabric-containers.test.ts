@@ -83,8 +83,8 @@ describe("isInUse()", () => {
     expect(await setUp(() => new Promise(() => {})).inUse()(nameWaitMs)).toBe("DAEMON_NAME_UNAVAILABLE");
   });
 
-  test.each(["older", "tenant"])("relies on the catalog if the node cannot be asked (%s)", async (reason) => {
-    const { state, inUse } = setUp(failing(reason));
+  test("relies on the catalog if the node cannot be asked", async () => {
+    const { state, inUse } = setUp(failing("tenant"));
     expect(await inUse()(0)).toBe(false);
     state.starting = [ip];
     expect(await inUse()(nameWaitMs)).toBe(true);

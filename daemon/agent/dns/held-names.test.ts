@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { FabricError } from "../../../base/errors/index.ts";
 import { heldNameLimits } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { HeldNames } from "./held-names.ts";
@@ -46,13 +45,4 @@ test("a question fails while the names are unknown", async () => {
   });
   await clock.advance(2000);
   await failing;
-});
-
-test("a server of the previous release holds no name, and is asked once", async () => {
-  const whenConfirmed = () =>
-    Promise.reject(new FabricError("CONTROL_VIEW_UNKNOWN", "subscribe: no such view"));
-  const { names, subscribed } = open({ ready: false, whenConfirmed });
-  expect(await names.has(physics, "physics-db")).toBe(false);
-  expect(names.has(physics, "physics-db")).toBe(false);
-  expect(subscribed).toHaveLength(1);
 });

@@ -2,27 +2,21 @@
  * The names that tenants hold (registry/tenancy/name-holder.ts), for this node's DNS. A tenant's view opens at the first question
  * that could lead to the operator's service. It stays open and cached, so that it is there when the servers are out of reach.
  *
- * Always holds: while a tenant's names are unknown, such a question fails. Only a server that keeps no such records lets it pass.
+ * Always holds: while a tenant's names are unknown, such a question fails.
  */
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { TenantRecord } from "../../../base/tenancy/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { FabricNetworks, MaybePromise } from "../../../dns/index.ts";
 import { heldNameLimits, heldNamesOf } from "../../../registry/index.ts";
 import { type ViewCatalog, type ViewOpener, viewCatalogLimits } from "./view-catalog.ts";
 
-interface OpenView {
-  readonly handle: ViewHandle;
-  /** The server is of a release before 0.10.0. The client asks the next server again by itself. */
-  isUnknown: boolean;
-}
-
 export class HeldNames {
   readonly #opener: ViewOpener;
   readonly #clock: Clock;
   readonly #catalog: Pick<ViewCatalog, "announce">;
-  readonly #views = new Map<string, OpenView>();
+  readonly #views = new Map<string, ViewHandle>();
   /** By view, when this node last answered with an instance of each name; the oldest first. */
   readonly #used = new Map<string, Map<string, number>>();
 
@@ -55,15 +49,12 @@ export class HeldNames {
     const view = heldNamesOf(tenant);
     const usedAtMs = this.#used.get(view)?.get(name) ?? Number.NEGATIVE_INFINITY;
     if (this.#clock.monotonicMs() - usedAtMs < heldNameLimits.nameHoldMs) return true;
-    const open = this.#views.get(view) ?? this.#open(view);
-    const { handle } = open;
-    if (open.isUnknown && !handle.confirmed) return false;
+    const handle = this.#views.get(view) ?? this.#open(view);
     const isKnown = handle.ready && (handle.confirmed || !this.#opener.state.connected);
-    return isKnown ? handle.items.has(name) : this.#afterFirstContent(open, name);
+    return isKnown ? handle.items.has(name) : this.#afterFirstContent(handle, name);
   }
 
-  async #afterFirstContent(open: OpenView, name: string): Promise<boolean> {
-    const { handle } = open;
+  async #afterFirstContent(handle: ViewHandle, name: string): Promise<boolean> {
     const { allowanceMs = 0, state } = this.#opener;
     const { firstAnswerMs, distantAnswerMs } = viewCatalogLimits;
     const giveUp = new AbortController();
@@ -72,30 +63,26 @@ export class HeldNames {
     );
     await waitAtMost(this.#clock, firstAnswerMs + Math.min(allowanceMs, distantAnswerMs), content);
     giveUp.abort();
-    if (open.isUnknown && !handle.confirmed) return false;
     if (handle.ready) return handle.items.has(name);
     // A refused view stays empty, so the next question must ask the server again.
-    if (this.#views.get(handle.view) === open) this.#forget(handle.view);
+    if (this.#views.get(handle.view) === handle) this.#forget(handle.view);
     throw new FabricError(
       "DAEMON_NAME_UNAVAILABLE",
       `look up ${name}: no server has said whether its tenant holds this name; check \`heddle status\``,
     );
   }
 
-  #open(view: string): OpenView {
-    const open = { handle: this.#opener.subscribe(view), isUnknown: false };
-    open.handle.onChange(({ puts, deletes }) => {
+  #open(view: string): ViewHandle {
+    const handle = this.#opener.subscribe(view);
+    handle.onChange(({ puts, deletes }) => {
       for (const name of [...puts.keys(), ...deletes]) this.#catalog.announce({ kind: "held", name });
     });
-    open.handle.whenConfirmed().catch((error: unknown) => {
-      open.isUnknown = isFabricError(error, "CONTROL_VIEW_UNKNOWN");
-    });
-    this.#views.set(view, open);
-    return open;
+    this.#views.set(view, handle);
+    return handle;
   }
 
   #forget(view: string): void {
-    this.#views.get(view)?.handle.forget();
+    this.#views.get(view)?.forget();
     this.#views.delete(view);
   }
 }

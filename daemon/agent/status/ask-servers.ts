@@ -53,7 +53,7 @@ export async function askForFabricStatus(node: AskingNode, request: ApiRequest):
   const response = await firstResponse(node, request);
   const lacksToken =
     response?.status === 403 && node.rightsOf === everybody && secretOfRequest(request) === "";
-  if (response && response.status !== 404 && !lacksToken) {
+  if (response && !lacksToken) {
     if (response.status !== 200 || !lacksSession(node)) return response;
     const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;
     // Without the store no node can join, and the server names that cause.
@@ -63,11 +63,7 @@ export async function askForFabricStatus(node: AskingNode, request: ApiRequest):
   const rights = await node.rightsOf(secretOfRequest(request));
   rights.assert("operator", "", "read");
   const status = response
-    ? await ownView(
-        node,
-        [],
-        lacksToken ? tokenNeeded : "the server runs release 0.3.0 or earlier; upgrade it",
-      )
+    ? await ownView(node, [], tokenNeeded)
     : await ownView(node, [noServer(node)], "no server responds");
   const headers = { "Content-Type": "application/json" };
   return withReadableSentences({ status: 200, headers, body: JSON.stringify(status) }, rights);

@@ -121,7 +121,7 @@ export function ownersIn(tenancy: Owners["tenancy"]): Owners {
   };
 }
 
-/** Servers of 0.9.0 read only the share `tenant-problems`. */
+/** Returns the shares `tenant-entries` and `tenant-problems`. The tenants take turns within the size limit. */
 export function sharesOf(found: readonly TenantFinding[]): Record<string, Record<string, object[]>> {
   const lists = [...Map.groupBy(found, ({ tenant }) => tenant)]
     .flatMap(([tenant, own]) => (tenant === undefined ? [] : { tenant, items: itemsOf(own) }))

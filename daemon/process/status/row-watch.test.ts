@@ -28,12 +28,9 @@ test("each problem of a row is reported, and a long one keeps its fix", () => {
   ]);
 });
 
-test.each([
-  ["0.6.0", { summary: "it is full", fix: "raise the limit" }, "unclassified"],
-  ["a later release", { code: "new", summary: "it is full", fix: "raise the limit" }, "new"],
-])("the row of %s is read as a problem", (_, row, code) => {
-  const read = failingRowShape.parse({ name: "a", ...row });
-  expect(read).toEqual({ name: "a", code, summary: "it is full", fix: "raise the limit" });
+test("the row of a later release is read with its unknown code", () => {
+  const row = { name: "a", code: "new", summary: "it is full", fix: "raise the limit" };
+  expect(failingRowShape.parse(row)).toEqual(row);
 });
 
 test("a row that keeps starting becomes a problem", () => {
@@ -42,14 +39,4 @@ test("a row that keeps starting becomes a problem", () => {
     watch.update([{ name: "kubernetes", state: "starting", summary: "listing pods" }], nowMs);
   expect([read(0), read(2000)]).toEqual([[], []]);
   expect(read(8000)).toMatchObject([{ code: "part-starting", summary: "listing pods", sinceMs: 0 }]);
-});
-
-test("a row without a fix is shown whole", () => {
-  const summary = "it is full; run `echo a`";
-  expect(failingRowShape.parse({ name: "a", summary })).toEqual({
-    name: "a",
-    code: "unclassified",
-    summary,
-    fix: "run `heddle status` and `heddle doctor` there",
-  });
 });

@@ -4,7 +4,7 @@
  */
 
 import * as z from "zod";
-import { type ComponentStatus, unknownFix } from "../../../api/index.ts";
+import type { ComponentStatus } from "../../../api/index.ts";
 import { type Problem, type ProblemCode, traitsOf } from "../../../base/problems/index.ts";
 import { reportLimits } from "../limits.ts";
 
@@ -19,11 +19,7 @@ export const problemShape = z.object({
 /** A problem with the name of its row, as nodes and servers report it. */
 export type FailingRow = Problem & { readonly name: string; readonly sinceMs?: number };
 
-/** Releases before 0.7.0 send no code, and may leave the fix in the summary. */
-export const failingRowShape = problemShape
-  .partial({ code: true, fix: true })
-  .extend({ name: z.string(), sinceMs: z.number().exactOptional() })
-  .transform(({ code = "unclassified", fix = unknownFix, ...row }): FailingRow => ({ ...row, code, fix }));
+export const failingRowShape = problemShape.extend({ name: z.string(), sinceMs: z.number().exactOptional() });
 
 /** A row that starts has no problems, so it becomes one after this time. */
 const startingMaxMs = 8000;

@@ -4,7 +4,7 @@
  */
 
 import * as z from "zod";
-import { type ComponentStatus, problemsOfRow, statusRow } from "../../../api/index.ts";
+import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { serverPlaceShape } from "../../../control/index.ts";
 import { clockReadingShape } from "./clocks.ts";
 import { failingRowShape, problemShape } from "./row-watch.ts";
@@ -123,7 +123,7 @@ const rowShape = z.object({
 
 /** Returns a row that the server has reported to this agent. */
 export function serversOwnRow(name: string, row: z.infer<typeof rowShape> | undefined): ComponentStatus[] {
-  return row ? [{ ...statusRow(name, problemsOfRow(row)), summary: row.summary }] : [];
+  return row ? [{ ...statusRow(name, row.problems ?? []), summary: row.summary }] : [];
 }
 
 const directoryShape = z.object({
@@ -137,7 +137,7 @@ const directoryShape = z.object({
 
 export type ServerDirectory = z.infer<typeof directoryShape>;
 
-/** The member of a server's report from which agents learn the servers. Releases before 0.6.0 send none. */
+/** The member of a server's report from which agents learn the servers.  */
 export const directoryReportShape = z.object({ directory: directoryShape });
 
 /** The report of a server to its agents. */

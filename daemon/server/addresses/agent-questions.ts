@@ -159,7 +159,7 @@ export class AgentQuestions {
     } catch (error) {
       const isUnreached = isFabricError(error, "CONTROL_NODE_UNREACHED");
       if (isUnreached && error.details["reason"] === "absent") return undefined;
-      const isOlder = isUnreached || isFabricError(error, "CONTROL_PROTOCOL");
+      const isOlder = isFabricError(error, "CONTROL_PROTOCOL");
       return { reason: isOlder ? "its agent runs an earlier release; upgrade the agent" : messageOf(error) };
     }
   }

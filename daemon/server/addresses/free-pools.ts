@@ -1,6 +1,6 @@
 /**
  * Draws the pools that a network was not given: an IPv4 range that neither the fabric nor any of its machines uses, and
- * a random unique local IPv6 prefix (RFC 4193). Nodes that are down, or of a release before 0.9.0, count with their
+ * a random unique local IPv6 prefix (RFC 4193). Nodes that are down count with their
  * addresses only, because they cannot tell their routes.
  */
 import { randomBytes, randomInt } from "node:crypto";

@@ -68,7 +68,7 @@ export class ServerAdmission {
     const guest = { name, privateAddress, publicAddress };
     const address = publicAddress ?? privateAddress;
     // Servers of a private network stay there, also if the first one has a public address for WireGuard.
-    const isOutside = greeting !== "" && (publicAddress !== undefined || isPublicIp(address));
+    const isOutside = publicAddress !== undefined || isPublicIp(address);
     const { record } = this.#replication.member ?? {};
     const ownPublic = record ? record.publicAddress : isOutside ? own.configuredAddress : undefined;
     const ownAddress = ownPublic ?? own.address;
@@ -107,8 +107,6 @@ export class ServerAdmission {
     ];
     const servers = counterpartsOf(invitation.members, whereabouts, name);
     const hasPublic = ownPublic !== undefined || servers.some((each) => each.address === each.publicAddress);
-    if (hasPublic && greeting === "")
-      throw refused("the servers have public addresses; install their release on the new one");
     if (!isProbe) {
       if (hasPublic || publicAddress) await rendezvous.admit(guest, rendezvousLimits.invitedGuestMs);
       return { ...reply, invitation: { ...invitation, whereabouts, publicAddress } };

@@ -1,7 +1,6 @@
 /**
  * The number of servers that the fabric is meant to have: the most that it has had, until the operator lowers it. A repair
- * therefore cannot hide the redundancy that was lost. The record is below `trust/`, so that a complete backup has it, and
- * earlier releases restore that backup.
+ * therefore cannot hide the redundancy that was lost. The record is below `trust/`, so that a complete backup has it.
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";

@@ -26,7 +26,7 @@ export interface Applicant {
 const privilegesFix =
   "run `heddle up` as root on both, or let the site's NAT forward between its own machines";
 
-/** Returns the members that have started, except the named one. A server of 0.7.0 has only the address of its member. */
+/** Returns the members that have started, except the named one. A server without a record has only the address of its member. */
 export function counterpartsOf(
   members: readonly KnownMember[],
   all: readonly Whereabouts[],
@@ -113,5 +113,5 @@ const unanswered: Check = (_, { name, inbound }) =>
     ? undefined
     : {
         summary: `${name} has not tested this server's address`,
-        fix: "start Heddle there, or upgrade it if it runs 0.7.0 or earlier",
+        fix: "start Heddle there",
       };

@@ -16,7 +16,7 @@ export interface NodePresence {
   readonly name: string;
   /** The revision since which it is live; undefined if it is down. */
   readonly liveSince: number | undefined;
-  /** Its release and those of the servers send reports, but its current session has none. */
+  /** Its current session has sent no report. */
   readonly owesReport: boolean;
   /** The session of its report has ended, and only the lease still keeps it live. */
   readonly hasLeft?: boolean;

@@ -4,8 +4,7 @@
  * registry nor a view reads that prefix, so no watcher wakes.
  *
  * Always holds: a report carries the liveness lease of its session, and is current only while that lease keeps the node
- * alive. A node that moves to an earlier release, or to a server of one, therefore has no current report. A server whose
- * session was replaced stops writing.
+ * alive. A server whose session was replaced stops writing.
  *
  * Cost: one comparison per node every `reportWriteMs`, and at most `reportTxnsMax` transactions in that time.
  */

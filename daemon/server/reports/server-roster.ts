@@ -35,10 +35,10 @@ const recordShape = z.object({
   version: z.string(),
   /** Identifies the process that `rows` describe. */
   startedAtMs: z.number(),
-  /** Absent if another server wrote the record. */
-  rows: z.array(failingRowShape).exactOptional(),
+  /** The stored record of a missing server may lack them, or have them in an old form. */
+  rows: z.array(failingRowShape).optional().catch(undefined),
   isCrowded: z.boolean().exactOptional(),
-  /** Absent for release 0.6.0 and earlier. */
+  /** Absent in an old record. */
   settings: z.record(z.string(), z.string()).exactOptional(),
 });
 

@@ -65,13 +65,12 @@ describe("a flow that audit policies would refuse", () => {
     expect(await incomplete()).toEqual([]);
   });
 
-  test("is neither reported to release 0.4.0 nor counted as refused", async () => {
+  test("is not counted as refused", async () => {
     const { h1, ask } = fabric();
     h1.policies.push(dbPolicy);
     h1.counts = { tableHandle: 1, packets: new Map([[auditMarks.ingress, 1]]) };
     h1.refuse(tcp(web, db), auditMarks.ingress);
-    const answer = await h1.answers.flows(JSON.stringify({ kind: "flows", filter: {}, limit: 100 }));
-    expect(JSON.parse(answer)).toMatchObject({ flows: [], refusals: [] });
+    expect((await ask()).refusals).toEqual([]);
     expect((await ask()).audits).toEqual([{ policy: "shop/db", rule: "ingress", packets: 1 }]);
   });
 });

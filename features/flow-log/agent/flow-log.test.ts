@@ -246,7 +246,7 @@ describe("a follower", () => {
   });
 });
 
-test("nodes that hang or are older are named, and a busy one is asked again", async () => {
+test("nodes that hang or use another format are named, and a busy one is asked again", async () => {
   const empty = JSON.stringify({ flows: [], omitted: 0, refusals: [], gaps: [] });
   const busy = [new FabricError("CONTROL_LIMIT", "busy", { details: { limit: "questionsMax" } })];
   const { clock, ask } = fabric({
@@ -258,7 +258,7 @@ test("nodes that hang or are older are named, and a busy one is asked again", as
   await clock.advance(flowLogLimits.flowAnswerMs);
   expect((await answer).unobserved).toEqual([
     { node: "hanging", reason: "no answer in time; check its agent" },
-    { node: "older", reason: expect.stringContaining("upgrade the agent") },
+    { node: "older", reason: expect.stringContaining("install the same release") },
   ]);
 });
 

@@ -147,16 +147,9 @@ export class FlowLog {
 
   /** @throws CONTROL_PROTOCOL, CONTROL_LIMIT */
   async answerFlows(json: string): Promise<string> {
-    const {
-      filter,
-      limit,
-      follower: asking,
-      withAudits = false,
-      labels,
-      tenant,
-    } = readMessage(flowsQuestion, json);
+    const { filter, limit, follower: asking, labels, tenant } = readMessage(flowsQuestion, json);
     const wantsAllowed = filter.verdict !== "refused" && !filter.audit;
-    const wantsAudits = filter.verdict !== "refused" && withAudits;
+    const wantsAudits = filter.verdict !== "refused";
     const sieve: Sieve = (records) =>
       Object.keys(filter).length === 0 && tenant === undefined
         ? records

@@ -12,7 +12,6 @@ import {
   dataplanePart,
   isNodeAddress,
   nodePart,
-  readMessage,
   registrationsPart,
 } from "../../../daemon/agent/index.ts";
 import { type PublishedPort, refusalLogGroup } from "../../../overlay/index.ts";
@@ -138,11 +137,6 @@ export const flowLogPart = agentPart({
     const answers = {
       flows: async (json: string) => (await open()).answerFlows(json),
       "flow-ends": async (json: string) => (await open()).answerEnds(json),
-      "flows-relay": async (json: string) => {
-        const { relayQuestion } = await import("../collector/questions.ts");
-        const { target, question } = readMessage(relayQuestion, json);
-        return connection.ask(target, JSON.stringify(question));
-      },
     };
     const agents = () => dataplane.view.nodes.values().flatMap(({ name, fabric }) => (fabric ? [name] : []));
     return {

@@ -72,7 +72,7 @@ function isNomadName(key: string, value: string): boolean {
   return identityKeys.has(key) && /nomad/i.test(key) && !isRun && value.length <= nomadNameCharsMax;
 }
 
-/** Returns the label of a Nomad job that is not needed. The ID is preferred, because earlier releases have it too. */
+/** Returns the label of a Nomad job that is not needed. The ID is preferred. */
 function spareJobKey(all: Labels): string {
   const { NOMAD_JOB_ID: id, "heddle.io/nomad-job": job = id } = all;
   return id === job ? "heddle.io/nomad-job" : "NOMAD_JOB_ID";

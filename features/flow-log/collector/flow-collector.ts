@@ -132,7 +132,7 @@ export class FlowCollector {
     const shown = fairShare(matching, limit);
     const leftOut = reported.length - examined.length + matching.length - shown.length;
     const audits = summed(answers.flatMap((answer) => answer.audits ?? []));
-    const labelled = labels && containersOf(reports.results, labels.mayRead);
+    const labelled = labels && containersOf(reports.results);
     return {
       flows: shown.map(({ share: _share, sourcePort: _port, ageMs: _age, ...flow }) => flow),
       omitted: answers.reduce((sum, { omitted }) => sum + omitted, leftOut),
@@ -236,15 +236,13 @@ function inOrderOfInterest(nodes: readonly string[], { node, from, to }: FlowFil
   return [...new Set([...named, ...nodes.toSorted()])];
 }
 
-function containersOf(answers: ReadonlyMap<string, FlowsAnswer>, mayRead: (node: string) => boolean) {
-  const cause = (node: string) =>
-    mayRead(node) ? "its agent runs an earlier release; upgrade the agent" : "the token lacks node:read";
+function containersOf(answers: ReadonlyMap<string, FlowsAnswer>) {
   return {
     containers: [...answers].flatMap(([node, { containers = [] }]) =>
       containers.map((container) => ({ ...container, node })),
     ),
     gaps: [...answers].flatMap(([node, { containers }]) =>
-      containers ? [] : [[node, `labels are missing: ${cause(node)}`] as const],
+      containers ? [] : [[node, "labels are missing: the token lacks node:read"] as const],
     ),
   };
 }
@@ -322,9 +320,8 @@ function notes(reasons: Iterable<readonly [string, string]>): Flows["unobserved"
   return [...reasons].sort(([a], [b]) => (a < b ? -1 : 1)).map(([node, reason]) => ({ node, reason }));
 }
 
-/** Release 0.3.0 takes every question for one of `heddle trace`, and refuses its format. */
 function reasonOf(error: unknown): string {
   if (error instanceof z.ZodError || isFabricError(error, "CONTROL_PROTOCOL"))
-    return "its agent runs a release without flows; upgrade the agent";
+    return "its agent uses another format; install the same release on all nodes";
   return messageOf(error).replace(/^ask node "[^"]*": /, "");
 }

@@ -28,7 +28,7 @@ export const flowsQuestion = z.object({
   limit: z.int().min(0).max(flowsShownMax),
   /** Round 0 starts a follower and gets the recent flows. A repeated round gets the same flows again. */
   follower: z.object({ id: z.string().max(32), round: z.int().min(0) }).exactOptional(),
-  /** Release 0.4.0 does not send this, and would list an audit record as a second connection. */
+  /** Release 0.10.0 reports audit records only with this. */
   withAudits: z.literal(true).exactOptional(),
   /** Only the flows of this tenant, so that those of others take no place in the answer. */
   tenant: z.string().max(64).exactOptional(),
@@ -56,7 +56,7 @@ export const flowsAnswer = z.object({
   refusals: z.array(refusalCountShape),
   audits: z.array(refusalCountShape).exactOptional(),
   containers: z.array(labelledContainerShape).exactOptional(),
-  /** Repeats that of the question. Releases before 0.9.0 ignore it, and run no containers of tenants. */
+  /** Repeats that of the question.  */
   tenant: z.string().exactOptional(),
   /** Why flows are missing. */
   gaps: z.array(z.string()),
@@ -77,13 +77,6 @@ export type AskedEnd = z.infer<typeof askedEnd>;
 export const endsQuestion = z.object({
   kind: z.literal("flow-ends"),
   ends: z.array(askedEnd).max(flowLogLimits.endsPerQuestionMax),
-});
-
-/** The question of a server of release 0.6.0 or earlier for a node that is connected to another server. */
-export const relayQuestion = z.object({
-  kind: z.literal("flows-relay"),
-  target: z.string(),
-  question: z.looseObject({ kind: z.enum(["flows", "flow-ends"]) }),
 });
 
 const endFacts = z.object({

@@ -1,6 +1,6 @@
 /**
  * One cluster on one server. Every server reviews the tokens of joining nodes; one performs the duties. They are elected per
- * cluster, so that a server of an earlier release, or one without this cluster, cannot win and leave them undone.
+ * cluster, so that a server without this cluster cannot win and leave them undone.
  */
 import type { ComponentStatus } from "../../../api/index.ts";
 import { Election, type Store, type Work } from "../../../store/index.ts";

@@ -40,7 +40,7 @@ export function describeGateway(
       }),
     silentNodes.length > 0 && {
       summary: `peers cannot reach the containers of ${someOf(silentNodes)}, whose agent has not published the node's own addresses`,
-      fix: "start or upgrade that agent",
+      fix: "start that agent",
     },
   ];
   return { summary, problems: problems.filter((each) => typeof each === "object") };

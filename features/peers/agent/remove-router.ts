@@ -1,4 +1,4 @@
-/** Removes the namespace of router.ts: when a gateway loses its last peer, in a purge, and for an earlier release. */
+/** Removes the namespace of router.ts: when a gateway loses its last peer, and in a purge. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { isFabricError } from "../../../base/errors/index.ts";

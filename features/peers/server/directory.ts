@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type * as z from "zod";
-import { cidrFamily, familyOf } from "../../../base/addr/index.ts";
+import { cidrFamily } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
@@ -249,8 +249,7 @@ export class PeerDirectory {
     const { addresses: all, port } = await this.#ask(firstOf(specs), { kind: "peer-reserve", peers }, shape);
     const ranges = fabricRanges(networks, this.#options.registry);
     const records = checked.map(({ spec, id, network, node }, index) => {
-      // A gateway of release 0.6.0 reserves both families.
-      const addresses = (all[index] ?? []).filter((ip) => spec.ipv6 !== false || familyOf(ip) === 4);
+      const addresses = all[index] ?? [];
       const pins = addresses.map((ip) => pinOf(network, ip));
       return {
         spec,

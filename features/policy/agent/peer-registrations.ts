@@ -7,7 +7,7 @@
  * - The last record reports which groups the node has evaluated, and other nodes wait for it.
  * - A group stays published after its last policy has gone, because other nodes enforce that policy while they wait.
  * - A relabelled endpoint leaves its old groups only after a server has its new ones.
- * - Memberships do not depend on the labels of networks, which each receiver checks itself, unless a node is too old for that.
+ * - Memberships do not depend on the labels of networks, which each receiver checks itself.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../../base/addr/index.ts";

@@ -31,9 +31,7 @@ export function policyOperations(policies: Pick<StoredPolicies, "of">): readonly
         needs: z
           .literal("annotations")
           .optional()
-          .describe(
-            "Makes a server before 0.5.0 refuse the request. It would enforce a policy in audit mode.",
-          ),
+          .describe("Has no effect. The commands of release 0.10.0 send it."),
       }),
       body: z.array(policy).min(1),
       answers: { 204: { description: "The policies are stored; nodes apply them immediately." } },

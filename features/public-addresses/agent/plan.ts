@@ -89,7 +89,7 @@ function localTargets(names: ReadonlySet<string>, { registrations, underlay, rea
 /** The servers' "all" speaks only of the instances that they know, so it does not cover one that has just started here. */
 function askersOf(item: BalancedServiceItem | undefined, local: readonly Ip[]): PublicAt {
   if (!item || item.publicAt === "all") return local;
-  // A server before 0.9.0 does not say which instances ask.
+  // An old cached view does not say which instances ask.
   if (!item.publicAt) return local.length > 0 ? local : "all";
   return [...item.publicAt, ...local];
 }

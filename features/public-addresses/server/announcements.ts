@@ -73,7 +73,7 @@ function withoutOffer(address: Ip, nodes: readonly string[]): Fault {
       }
     : {
         summary: `node ${node} has a healthy instance, but does not offer it`,
-        fix: "run an agent of 0.4.0 or later there",
+        fix: "run `heddle status` there",
       };
 }
 

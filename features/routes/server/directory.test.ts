@@ -84,9 +84,7 @@ describe("add()", () => {
 test("a later pool cannot overlap a route", async () => {
   const { routes, fabric, parts } = await open();
   await routes.add(lan);
-  await expect
-    .poll(() => parts.hooks.flatMap((hooks) => hooks.routedRanges?.("shop") ?? []))
-    .toEqual([lan.range]);
+  await expect.poll(() => parts.hooks.flatMap((hooks) => hooks.routedRanges?.() ?? [])).toEqual([lan.range]);
   const pools = [{ cidr: "10.0.0.0/16" }];
   await expect(fabric.updateNetwork("shop", { pools })).rejects.toThrow("the range of a route");
   await expect(fabric.createNetwork({ name: "late", pools })).rejects.toThrow("the range of a route");

@@ -10,7 +10,7 @@ export const routesPart = serverPart({
   async open({ options, clock, teardown }, { storage: { store }, api: { registry, fabric }, reports }) {
     const mirror = await PrefixMirror.open(store, routesKey, clock);
     teardown.add("routes", () => mirror.close());
-    const ranges = (network?: string) => routedRanges(mirror.records.get(""), network);
+    const ranges = () => routedRanges(mirror.records.get(""));
     let opened: Promise<RouteDirectory> | undefined;
     const routes = () =>
       (opened ??= import("./directory.ts").then(

@@ -241,7 +241,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "consul-copy-incomplete": nothing,
   "consul-used-after-switch": nothing,
   "consul-written-after-switch": nothing,
-  "release-lacks-feature": nothing,
   "descriptors-exhausted": nothing,
   "watchers-refused": nothing,
   "client-limited": named(
@@ -262,7 +261,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "process-silent": nothing,
   "part-starting": nothing,
   "part-unreadable": nothing,
-  unclassified: nothing,
 };
 
 /** A tenant sees nothing of a code that only a later release knows. */

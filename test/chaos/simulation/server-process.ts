@@ -26,7 +26,6 @@ import { watchRecovery } from "../../../daemon/server/recovery.ts";
 import { runSingletons } from "../../../daemon/server/singletons.ts";
 import { type EmptyBlocksRequest, PoolAuthority, Recovery } from "../../../ipam/index.ts";
 import type { Store } from "../../../store/index.ts";
-import { asEarlierServer } from "./earlier-server.ts";
 import { KeysServer, type OpenRegistry } from "./keys-server.ts";
 import type { Life } from "./life.ts";
 import { quietLog } from "./quiet-log.ts";
@@ -65,16 +64,12 @@ export class ServerProcess {
       outlivesLease: bug === "no lease",
     });
     const ahead = { ...clock, monotonicMs: () => clock.monotonicMs() * clockSpeedup };
-    const isEarlier = simulation.random.chance(simulation.earlierChance);
     const self = { name: life.machine.name, address: parseIp("192.0.2.1") };
-    const planStore = isEarlier ? asEarlierServer(this.#store, simulation.truth) : this.#store;
-    this.pools = new PoolAuthority(planStore, bug === "early reclaim" ? ahead : clock, {
+    this.pools = new PoolAuthority(this.#store, bug === "early reclaim" ? ahead : clock, {
       reclaimAfterMs: pace.reclaimAfterMs,
       askForEmptyBlocks: (request) => this.#askForEmptyBlocks(request),
-      ...(!isEarlier && {
-        isEphemeral: async (node) => simulation.ephemeral.includes(node),
-        contact: () => (this.keys.open ? nodeContact(this.keys.open.registry, self) : "none"),
-      }),
+      isEphemeral: async (node) => simulation.ephemeral.includes(node),
+      contact: () => (this.keys.open ? nodeContact(this.keys.open.registry, self) : "none"),
     });
     // The real method imports a module, which would take a time that the seed does not decide.
     this.pools.restate = (...report) => new Recovery(this.#store, clock).restate(...report);

@@ -36,7 +36,7 @@ export type PlantedBug = (typeof plantedBugs)[number];
 /** The time scale: minutes with shortened leases, or days with the lease durations of a real fabric. */
 export interface Pace {
   readonly name: "minutes" | "days";
-  /** The lease while the fabric has no setting, and the one that servers of 0.7.0 give. */
+  /** The lease while the fabric has no setting. */
   readonly reclaimAfterMs: number;
   /** The lengths that the operator may set. */
   readonly ordinaryMs: readonly number[];
@@ -124,8 +124,6 @@ export class Simulation {
   readonly nodes: readonly Machine[];
   /** Names of the nodes with the lease of ephemeral nodes. */
   readonly ephemeral: readonly string[];
-  /** Probability that a server starts with release 0.7.0, so that upgrades and rollbacks occur. */
-  readonly earlierChance: number;
   /** The last release of each address. */
   readonly releases = new Map<
     string,
@@ -152,7 +150,6 @@ export class Simulation {
     this.servers = ["s0", "s1"].map((name) => new Machine(name, rate()));
     this.nodes = ["n0", "n1", "n2"].map((name) => new Machine(name, rate()));
     this.ephemeral = this.random.pick([[], ["n2"], ["n1", "n2"]]);
-    this.earlierChance = this.random.pick([0, 0, 0.5]);
   }
 
   get machines(): readonly Machine[] {

@@ -114,7 +114,7 @@ function quorumProblems(
   // A server whose own disk stands still knows nothing about the others.
   if (!evidence.isQuorumLost || evidence.disk === "stalled") return [];
   const summary = "etcd has no quorum, so nothing can be changed";
-  // Servers of 0.8.0, and those behind a firewall, cannot tell this one of its removal or of its new address.
+  // Servers behind a firewall cannot tell this one of its removal or of its new address.
   const first = isPublic
     ? "if `heddle server ls` shows a quorum on another server, follow its advice, or join again if it lacks this one; otherwise "
     : "";

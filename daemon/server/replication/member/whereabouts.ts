@@ -17,7 +17,7 @@ export interface Whereabouts {
   readonly publicAddress?: Ip | undefined;
   /** The name of the server in the roster. */
   readonly hostName?: string;
-  /** The server's port for agents. This and the key are absent up to 0.8.0. */
+  /** The server's port for agents. An old record lacks this and the key. */
   readonly controlPort?: number | undefined;
   /** PEM. It verifies the member's claim to a new address. */
   readonly publicKey?: string;

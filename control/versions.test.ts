@@ -12,6 +12,7 @@ import {
   ServerMessageSchema,
   WelcomeSchema,
 } from "./proto/gen/fabric_pb.ts";
+import { previousCapabilities } from "./release/previous-release.ts";
 import { readHello } from "./server/session/read-hello.ts";
 import { decodeError } from "./wire-error.ts";
 
@@ -19,7 +20,7 @@ const hello = create(HelloSchema, {
   protocol: protocolVersion,
   node: "n1",
   id: "6f1b2c3d-0000-4000-8000-000000000001",
-  version: "0.1.0",
+  version: "0.11.0",
   address: "192.0.2.1",
   zone: "a",
   underlay: ["192.0.2.1"],
@@ -46,12 +47,18 @@ describe("a release", () => {
     expect(readHello(read)).toEqual(readHello(hello));
   });
 
-  test("accepts a later server's welcome, and an earlier one's without the newer fields", () => {
+  test("accepts a later server's welcome", () => {
     const welcome = create(WelcomeSchema, { server: "s", version: "1", storeId: "x", epoch: 3n });
     const bytes = toBinary(WelcomeSchema, welcome);
     const expected = { server: "s", storeId: "x", epoch: 3, takenOver: false };
     expect(readWelcome(fromBinary(WelcomeSchema, withLater(bytes)), 0)).toMatchObject(expected);
     expect(readWelcome(fromBinary(WelcomeSchema, bytes), 0)).toMatchObject(expected);
+  });
+
+  test("stores the names of a node that release 0.10.0 reads", () => {
+    const { release } = readHello(hello);
+    expect(release).toEqual({ version: "0.11.0", capabilities: previousCapabilities });
+    expect(release.capabilities).toHaveLength(39);
   });
 
   test("ignores unknown kinds of messages", () => {

@@ -79,7 +79,7 @@ test("a token belongs to one tenant that exists", async () => {
     expect((await call(SecretID, "PUT", `/v1/kv/${key}`)).status).toBe(403);
 });
 
-test("an agent of a release without tenants grants a tenant's token nothing", async () => {
+test("the rights of a tenant's token grant nothing without its tenant", async () => {
   const { ask, physics } = await tenantFabric();
   const { tenant, ...known } = await ask(physics, "GET", "/v1/heddle/acl/rights");
   expect(new Rights({ ...known, tenant }).allows("service", "physics-db", "write")).toBe(true);

@@ -1,3 +1,4 @@
+/** `heddle encryption [on|off]`: shows or changes the encryption between public addresses. */
 import type { Encryption } from "../../features/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";

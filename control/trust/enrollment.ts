@@ -78,8 +78,8 @@ export async function authorityOfToken(
   );
 }
 
-/** The pure part of `authorityOfToken`. The reply may come from anybody. */
-export function authorityIn(
+/** The reply may come from anybody. */
+function authorityIn(
   reply: AuthoritiesReply,
   server: string,
   { fingerprint, isEphemeral }: JoinToken,

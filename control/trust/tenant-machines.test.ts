@@ -28,7 +28,7 @@ test("a node keeps its tenant when it renews, returns, repeats its join, or join
   expect((await join("p1", await token({ node: "p1" }))).tenant).toBe("physics");
 });
 
-test("an earlier server recognizes neither the secret nor the key", async () => {
+test("neither the secret nor the key of a tenant's machine passes for an ordinary one", async () => {
   const { issuer, store, p1 } = await open();
   const { text, record } = await issuer.createToken({ tenant: "physics", ephemeral: true });
   expect(isSecret(parseToken(text).secret, record.hash)).toBe(false);

@@ -1,3 +1,4 @@
+/** The server's part behind `heddle encryption`. The agents apply the setting in features/wireguard. */
 import { parseJson } from "../../base/text/index.ts";
 import { serverPart, storePart } from "../../daemon/server/index.ts";
 import { encryptionKey, encryptionOf, writeEncryption } from "../../registry/index.ts";

@@ -1,3 +1,4 @@
+/** Reads what a server knows of each node of the fabric, for the status of the fabric and for that of a tenant. */
 import { nodeStatusShape, statusShare } from "../../daemon/process/index.ts";
 import type { NodeReports, ServerWatch } from "../../daemon/server/index.ts";
 import { nodeMaintenanceCheck, type RegistryReads, underlayOf } from "../../registry/index.ts";

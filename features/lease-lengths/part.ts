@@ -1,3 +1,4 @@
+/** The server's part behind `heddle lease`. The address plan applies the lengths when a node joins or renews. */
 import { poolsPart, serverPart } from "../../daemon/server/index.ts";
 import { lengthOf } from "../../ipam/index.ts";
 import type { LeaseLengthsBackend } from "./routes.ts";

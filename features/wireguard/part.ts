@@ -1,3 +1,4 @@
+/** The part that runs the WireGuard mesh and adds its tunnels to the desired state. */
 import { agentPart, connectionPart, dataplanePart } from "../../daemon/agent/index.ts";
 import { KeyChange } from "./key-change.ts";
 import { wireguardKeyPart } from "./key-part.ts";

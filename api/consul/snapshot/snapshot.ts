@@ -39,7 +39,7 @@ export interface AboutSnapshot {
   readonly at: string;
   /** `whole`: the complete store with its secrets; absent: what people wrote. */
   readonly content?: "whole";
-  /** The tenants at that time. Only Consul's container has room for them, because earlier releases refuse an unknown field of the head. */
+  /** The tenants at that time. Only Consul's container has room for them, because release 0.10.0 refuses an unknown field of the head. */
   readonly tenants?: readonly SavedTenant[] | undefined;
 }
 

@@ -33,7 +33,7 @@ describe("SessionTable", () => {
     expect(() => join(copy)).not.toThrow();
   });
 
-  test("accepts agents of earlier releases, which do not report their kernel", () => {
+  test("accepts agents that do not report their kernel", () => {
     const { join } = tableWith(agent("a"));
     expect(() => join(agent("a", "boot1 net1"))).not.toThrow();
   });

@@ -101,7 +101,7 @@ describe("KnownServers", () => {
     expect(known.others(s2)).toEqual([balancer]);
   });
 
-  test("keeps its list at a server of an earlier release, unless that server has another store", () => {
+  test("keeps its list at a server that has not reported yet, unless that server has another store", () => {
     const { known, connect } = learned();
     connect(s1);
     expect(known.others(s1)).toEqual([s2, s3]);

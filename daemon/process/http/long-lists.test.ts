@@ -38,7 +38,7 @@ describe("a long list through an agent", () => {
     for (const list of await Promise.all(polls)) expect(list).toHaveLength(41);
   });
 
-  test("arrives whole if the agent asks for no stream, as earlier releases do", async () => {
+  test("arrives whole if the agent asks for no stream", async () => {
     const { forward } = await withKeys(8);
     const { body } = await forward({
       method: "GET",

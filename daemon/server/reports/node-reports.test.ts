@@ -47,7 +47,7 @@ test("a report is outdated once another session, or none, keeps the node alive",
   const { a, b, leases, send, write } = await twoServers();
   send(a, "h1", "first", 1);
   await write();
-  for (const lease of ["of an earlier release", undefined]) {
+  for (const lease of ["of another session", undefined]) {
     leases.set("h1", lease);
     for (const server of [a, b])
       await vi.waitFor(() => expect(server.share("h1", "pool", shape)?.isCurrent).toBe(false));

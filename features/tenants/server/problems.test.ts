@@ -178,7 +178,7 @@ test("the entries that nodes report get the table's sentence, and equal ones are
   }
 });
 
-test("a node's own words get a fix for the team, and those of a node of 0.9.0 stay", async () => {
+test("a node's own words get a fix for the team, and those without a code stay", async () => {
   const { reports, of, physics } = await open();
   const advice = { summary: "web lacks names", fix: "restart Docker" };
   reports.set("h1", sharesOf([{ tenant: "physics", code: "docker-other-resolver", ...advice }]));

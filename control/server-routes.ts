@@ -30,11 +30,11 @@ export const advertisedAddressShape = z
 const otherAddressesMax = 8;
 
 export const serverPlaceShape = z.object({
-  /** `HOST:PORT` within the server's own network.  */
+  /** `HOST:PORT` within the server's own network. */
   address: advertisedAddressShape,
   /** `IP:PORT` for other sites, if it differs. */
   publicAddress: advertisedAddressShape.exactOptional(),
-  /** Further `IP:PORT` on which the server listens.  */
+  /** Further `IP:PORT` on which the server listens. */
   otherAddresses: z.array(advertisedAddressShape).max(otherAddressesMax).readonly().exactOptional(),
   /** The name in the server's certificate. It is set only if a server at another site has the same `address`. */
   name: z.string().max(255).exactOptional(),

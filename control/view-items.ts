@@ -70,7 +70,7 @@ export const groupProgressKey = "progress";
 export interface QueryViewItem {
   /** The service of the query. */
   readonly service: string;
-  /** The service that a template has taken from the client's name, before any failover.  */
+  /** The service that a template has taken from the client's name, before any failover. */
   readonly askedService?: string;
   /** 0 means the TTL of the service. */
   readonly ttlSeconds: number;

@@ -76,7 +76,7 @@ export function isUpload({ method, target }: Pick<ApiRequest, "method" | "target
   return method === "PUT" && ["/v1/snapshot", "/v1/heddle/restore"].includes(pathOf(target));
 }
 
-/** Returns the body of an upload.  A caller in this process may pass it in one piece. */
+/** Returns the body of an upload. A caller in this process may pass it in one piece. */
 export function uploadedBytes({ upload, body }: Pick<ApiRequest, "upload" | "body">): ByteStream {
   async function* whole() {
     yield body;

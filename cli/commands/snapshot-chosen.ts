@@ -100,7 +100,7 @@ export async function restoreChosen(
   return { facts: { file, ...head, dryRun, ...result }, text: restoreText(source, result, dryRun) };
 }
 
-/** An adoption omits the backup's time and its tenants.  */
+/** An adoption omits the backup's time and its tenants. */
 export function archiveOf(snapshot: Snapshot, records: Snapshot["records"], { adopt }: SelectionFlags) {
   const { datacenter, revision, at } = snapshot.head;
   return packForRestore(

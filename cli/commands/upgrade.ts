@@ -69,7 +69,7 @@ async function readPlan(client: ApiClient): Promise<Upgrade> {
   const { servers } = await client.json<ServerList>("GET", "/v1/heddle/servers");
   const old = servers
     .filter((each) => each.version !== version)
-    .map((each) => `${each.name} (${each.version})`);
+    .map((each) => `${each.name} at ${each.address} (${each.version})`);
   throw new FabricError(
     "DAEMON_UPGRADE_REFUSED",
     `finish the upgrade: these servers are not upgraded: ${someOf(old)}`,

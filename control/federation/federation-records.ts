@@ -32,7 +32,7 @@ const noExports: readonly string[] = [];
 
 const linkSchema = z.object({
   servers: z.array(z.string()).readonly(),
-  /** The servers that the other datacenter has listed.  */
+  /** The servers that the other datacenter has listed. */
   learned: z.array(serverPlaceShape).readonly().exactOptional(),
   key: z.string(),
   chain: z.string(),

@@ -16,7 +16,7 @@ import type { StoredSetting } from "./shared-settings.ts";
 const aclModes = ["off", "allow", "deny"] as const;
 export type AclMode = (typeof aclModes)[number];
 
-/** Holds the fabric's mode.  */
+/** Holds the fabric's mode. */
 export const aclModeKey = "acl/default-policy";
 
 /** A value that this release does not know must not open the fabric. */

@@ -31,7 +31,7 @@ export { serverWatchPart } from "./parts/watch.ts";
 export { serverReleaseComponents } from "./releases.ts";
 export { replicationPart } from "./replication/part.ts";
 export type { NodeReports } from "./reports/node-reports.ts";
-export type { ExpectedServer } from "./reports/server-roster.ts";
+export { type ExpectedServer, labelOf } from "./reports/server-roster.ts";
 export type { ServerWatch } from "./reports/server-watch.ts";
 export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports/watched-store.ts";
 export { addressPart } from "./server-address.ts";

@@ -7,6 +7,7 @@ import {
   type ExpectedServer,
   isLost,
   isPair,
+  labelOf,
   type WatchedMember,
   type WatchedStore,
 } from "../../daemon/server/index.ts";
@@ -58,11 +59,6 @@ export function examineServers(
 
 const replacementPage = "docs/operations/own-etcd.md";
 const lastKnown = "the server has lost its store, and shows their last known state";
-
-/** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */
-function labelOf(server: ExpectedServer, all: readonly ExpectedServer[]): string {
-  return all.some((other) => other !== server && other.name === server.name) ? server.address : server.name;
-}
 
 /** For some seconds after a forced recovery, the lost majority still counts as present, and no row has named its loss. */
 function justForced({ servers, store: { members } }: ServerFacts): FabricProblem[] {

@@ -2,6 +2,7 @@
 import { problemRows } from "../../api/index.ts";
 import { levelOf } from "../../control/index.ts";
 import {
+  labelOf,
   levelPart,
   registryPart,
   serverPart,
@@ -19,11 +20,11 @@ export const upgradePart = serverPart({
       watch.roster
         .list()
         .map(
-          ({ name, version, state }): Host => ({
+          (server, _, all): Host => ({
             role: "server",
-            name,
-            version,
-            isRunning: state !== "missing",
+            name: labelOf(server, all),
+            version: server.version,
+            isRunning: server.state !== "missing",
           }),
         );
     const nodes = () =>

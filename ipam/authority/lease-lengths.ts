@@ -24,7 +24,7 @@ export const leaseLengthLimits = {
   ordinaryLeaseMs: 14 * 24 * hourMs,
   /** Time for which an ephemeral node works without a server. */
   ephemeralLeaseMs: hourMs,
-  /** Minimum lease of ordinary nodes.  */
+  /** Minimum lease of ordinary nodes. */
   ordinaryLeaseMinMs: 2 * hourMs,
   /** Minimum lease of ephemeral nodes. */
   ephemeralLeaseMinMs: 15_000,

@@ -7,7 +7,7 @@ export type ProbeMessage = {
   readonly to: string;
   /** The sender's fabric addresses, where it receives probes. */
   readonly addresses: readonly Ip[];
-  /** The sender wants a probe at once.  */
+  /** The sender wants a probe at once. */
   readonly asks: boolean;
 } & (
   | ({ readonly kind: "probe"; readonly network: string } & ProbePacket)

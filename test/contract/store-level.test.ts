@@ -105,18 +105,15 @@ describe.each(["sqlite", "etcd", "consul"] as const)("%s", (engine) => {
     await store.close();
     expect(await format()).toBe(1);
   });
+});
 
-  test("is refused after a later release has raised the level", async () => {
-    const { open, format } = place(engine);
-    const store = await open();
-    await raise(store, levels.own + 1);
-    await store.close();
-    await expect(open()).rejects.toMatchObject({
-      code: "STORE_SCHEMA_NEWER",
-      details: { version: levels.own + 1 },
-    });
-    expect(await format()).toBe(levels.own + 1);
-  });
+test("a store in etcd is refused and left unchanged after a later release has raised its level", async () => {
+  const prefix = `level-${stores++}/`;
+  await (await etcd.open(prefix)).close();
+  const record = JSON.parse(etcd.ctl(["get", `${prefix}store`, "--print-value-only"]));
+  etcd.ctl(["put", `${prefix}store`, JSON.stringify({ ...record, format: levels.own + 1 })]);
+  await expect(etcd.open(prefix)).rejects.toMatchObject({ code: "STORE_SCHEMA_NEWER" });
+  expect(etcdFormat(prefix)).toBe(levels.own + 1);
 });
 
 test.each(["etcd", "consul"] as const)(

@@ -154,8 +154,8 @@ async function install(order: string, release: Release, checks: readonly Check[]
   }
 }
 
-function problems(name: HostName = "s1"): string[] {
-  return askApi<FabricStatus>(fabric.host(name), "status/fabric").problems.map(({ code }) => code);
+function problems(): string[] {
+  return askApi<FabricStatus>(fabric.host("s1"), "status/fabric").problems.map(({ code }) => code);
 }
 
 const finish = (...options: readonly string[]) => fabric.tryHeddle("s1", "upgrade", "finish", ...options);
@@ -262,13 +262,13 @@ describe("heddle upgrade finish", () => {
     await start(["auto"], { store: "etcd" });
     await install("h1", current);
     const ofOldServer = fabric.host("s1").tryRun(fabric.host("s1").heddle("upgrade", "finish", "--yes"));
-    expect(ofOldServer.stderr).toContain("s1 (0.10.0), s2 (0.10.0)");
+    expect(ofOldServer.stderr).toMatch(/10:8502 \(0\.10\.0\), .*11:8502 \(0\.10\.0\)/);
     await install("s1", current);
     await fabric.down("s2");
     await fabric.down("h2");
     await expect
       .poll(() => finish("--yes").stderr, poll)
-      .toMatch(/upgraded: server s2 \(0\.10\.0\);.*heddle forget/);
+      .toMatch(/upgraded: server 10.77.1.11:8502 \(0\.10\.0\);.*heddle forget/);
 
     await fabric.start("s2", { release: current });
     expect(finish("--yes")).toMatchObject({

@@ -81,7 +81,7 @@ export class LinkServers {
     return record.servers.length < length && missing.length >= length - 1 ? missing : [];
   }
 
-  /** Takes the list that a server of the other datacenter has sent.  */
+  /** Takes the list that a server of the other datacenter has sent. */
   learn(servers: readonly ServerPlace[] | undefined): void {
     // A second address of a datacenter's only server would only delay the return to the named one.
     if (!servers || servers.length < (this.#listed.length === 0 ? 2 : 1)) return;

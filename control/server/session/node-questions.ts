@@ -111,7 +111,7 @@ export async function askNode(
   return session.ask(json, order);
 }
 
-/** `absent`: another server may have the session. `disconnected`: none has it.  */
+/** `absent`: another server may have the session. `disconnected`: none has it. */
 export function nodeUnreachable(node: string, reason: "absent" | "disconnected"): FabricError {
   return new FabricError(
     "CONTROL_NODE_UNREACHED",

@@ -1,4 +1,4 @@
-/** The row `own address` of `heddle status`.  */
+/** The row `own address` of `heddle status`. */
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 

@@ -137,7 +137,7 @@ const directoryShape = z.object({
 
 export type ServerDirectory = z.infer<typeof directoryShape>;
 
-/** The member of a server's report from which agents learn the servers.  */
+/** The member of a server's report from which agents learn the servers. */
 export const directoryReportShape = z.object({ directory: directoryShape });
 
 /** The report of a server to its agents. */

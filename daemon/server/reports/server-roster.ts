@@ -233,6 +233,11 @@ export class ServerRoster {
   }
 }
 
+/** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */
+export function labelOf(server: ExpectedServer, all: readonly ExpectedServer[]): string {
+  return all.some((other) => other !== server && other.name === server.name) ? server.address : server.name;
+}
+
 function recordOf(server: ServerRecord) {
   const { name, address: ip, port, advertised, version, startedAtMs } = server;
   const { publicAddress, otherAddresses } = placeOfServer(server);

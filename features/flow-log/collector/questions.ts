@@ -56,7 +56,7 @@ export const flowsAnswer = z.object({
   refusals: z.array(refusalCountShape),
   audits: z.array(refusalCountShape).exactOptional(),
   containers: z.array(labelledContainerShape).exactOptional(),
-  /** Repeats that of the question.  */
+  /** Repeats that of the question. */
   tenant: z.string().exactOptional(),
   /** Why flows are missing. */
   gaps: z.array(z.string()),

@@ -64,7 +64,7 @@ export class GroupView {
     return this.#handle.confirmed;
   }
 
-  /** No node is awaited that reports its members.  */
+  /** No node is awaited that reports its members. */
   get isReported(): boolean {
     if (this.#isComplete || !this.isConfirmed) return this.#isComplete;
     return this.progress?.awaited.length === 0;

@@ -140,7 +140,7 @@ export class Relocation {
     return { name: labelOf(other), from, verdict, unreached: isOnOtherLink ? [] : unreached, isAccepted };
   }
 
-  /** Returns undefined if that server does not run,  or belongs to another cluster. */
+  /** Returns undefined if that server does not run, or belongs to another cluster. */
   async #ask(
     { address, machine }: MemberView,
     question: Omit<Question, "nonce">,

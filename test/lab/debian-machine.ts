@@ -196,9 +196,9 @@ export class DebianMachine {
     return path;
   }
 
-  /** Starts a program of the real machine in a network namespace of this one, such as that of a container. */
-  startIn(namespaceFile: string, command: readonly string[]): Background {
-    return this.host.start(["nsenter", `--net=/proc/${this.#init}/root${namespaceFile}`, ...command]);
+  /** Returns the path at which the real machine finds a file of this one while it runs, also one below /run. */
+  livePath(path: string): string {
+    return `/proc/${this.#init}/root${path}`;
   }
 
   /** The process id of PID 1, the only child of unshare. */

@@ -27,7 +27,10 @@ const written: string[] = [];
 
 /** Asks by curl, which is the same in both releases. */
 function ask<Reply>(machine: PackagedHost, path: string): Reply {
-  return JSON.parse(machine.host.run(["curl", "-sSf", "-m20", `127.0.0.1:8500/v1/${path}`]));
+  const socket = machine.livePath("/run/heddle/api.sock");
+  return JSON.parse(
+    machine.host.run(["curl", "-sSf", "-m20", "--unix-socket", socket, `localhost/v1/${path}`]),
+  );
 }
 
 const problems = () => ask<FabricStatus>(s1, "heddle/status/fabric").problems.map(({ code }) => code);
@@ -43,7 +46,10 @@ const survivesALoss = () =>
 async function expectUndisturbed(step: string): Promise<void> {
   await survivesALoss();
   const key = `steps/${written.length + 100}`;
-  await waitFor(`a write after ${step}`, () => n1.sh(`heddle kv put ${key} 1; echo done`));
+  const token = s1.sh("cat /etc/heddle/admin.token");
+  await waitFor(`a write after ${step}`, () =>
+    n1.sh(`HEDDLE_TOKEN=${token} heddle kv put ${key} 1; echo done`),
+  );
   written.push(key);
   expect(ask(s3, "kv/steps/?keys"), step).toEqual(written);
   for (const stream of streams) await stream.flows();
@@ -76,9 +82,11 @@ function startContainer(machine: PackagedHost, name: string) {
         `docker inspect -f '{{.NetworkSettings.SandboxKey}} {{.NetworkSettings.Networks.shop.IPAddress}}' ${name}`,
       )
       .split(" ");
+    const namespace = machine.livePath(sandbox.replace(/^\/var/, ""));
     return {
       address,
-      start: (command: readonly string[]) => machine.startIn(sandbox.replace(/^\/var/, ""), command),
+      start: (command: readonly string[]) =>
+        machine.host.start(["nsenter", `--net=${namespace}`, ...command]),
     };
   });
 }

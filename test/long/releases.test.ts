@@ -9,6 +9,7 @@ import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { waitFor } from "../lab/command.ts";
+import { commandPoll } from "../lab/heddle.ts";
 import { askApi } from "../lab/local-api.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
@@ -251,6 +252,9 @@ describe("heddle upgrade finish", () => {
     for (const name of fabric.agents) await fabric.installAlone(name, previous);
     fabric.host("s1").run([programOf(previous), "snapshot", "restore", backup, "--store", `sqlite:${store}`]);
     await fabric.start("s1", { release: previous });
+    await expect
+      .poll(() => fabric.tryHeddle("s1", "recover", "finish"), commandPoll)
+      .toMatchObject({ status: 0 });
     await expect
       .poll(() => fabric.agents.map((name) => fabric.component(name, "server")?.state), poll)
       .toEqual(["ok", "ok"]);

@@ -76,7 +76,7 @@ function startContainer(machine: PackagedHost, name: string) {
   machine.sh("systemctl start docker; docker import /srv/box.tar box");
   return waitFor(`container ${name}`, () => {
     machine.tryRun(["docker", "rm", "-f", name]);
-    machine.sh(`docker run -d --name ${name} --network shop box sleep 9999`);
+    machine.sh(`docker run -d --name ${name} --network shop --dns 169.254.1.1 box sleep 9999`);
     const [sandbox = "", address = ""] = machine
       .sh(
         `docker inspect -f '{{.NetworkSettings.SandboxKey}} {{.NetworkSettings.Networks.shop.IPAddress}}' ${name}`,

@@ -145,7 +145,6 @@ test("a runner that keeps failing has a row and a log line until it succeeds, un
       problems: [{ code: "work-failing", summary: "tidy up: the disk is slow", fix: "replace it" }],
       state: "degraded",
       summary: "tidy up: the disk is slow; replace it",
-      details: { findings: [{ summary: "tidy up: the disk is slow", fix: "replace it" }] },
     },
   ]);
   error = new FabricError("STORE_UNAVAILABLE", "no member answers");

@@ -224,7 +224,7 @@ test("causes precede their consequences, and equal rows of several nodes are one
     { kind: "bgp", subject: "tor", node: "h3" },
     { kind: "link", subject: "dc2", sinceMs: fabric.clock.wallMs() - 3000 },
     { kind: "names", summary: "names on nodes h1, h2: no service has a name", fix: "give the agent a token" },
-    { kind: "component", subject: "later", fix: expect.stringContaining("heddle status") },
+    { kind: "component", subject: "later", fix: "see the log" },
     { kind: "check", subject: "web", output: "404 Not Found", sinceMs: fabric.clock.wallMs() },
   ]);
 });

@@ -1,9 +1,9 @@
-import { statfsSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
-import { copyFormat1 } from "../../test/fixtures/format-1.ts";
+import { unpackRelease } from "../../test/fixtures/releases.ts";
 import { run, tryRun } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { Database } from "./database.ts";
@@ -46,7 +46,7 @@ function contents(): string {
 }
 
 function writeEarlierFile(): string {
-  copyFormat1(directory);
+  copyFileSync(join(unpackRelease("0.1.0", testDirectory()).directory, "n1/store.sqlite"), path);
   addValues();
   expect(overhead()).toBeGreaterThan(4);
   return contents();

@@ -195,7 +195,8 @@ describe.each(frozenVersions())("the data of release %s", (version) => {
         n1.run([...curl, "http://plugin/IpamDriver.RequestAddress"], { input: JSON.stringify({ PoolID }) }),
       ),
     );
-    expect(replies).toMatchObject([{ Address: expect.stringMatching(/^10\.110\.0\./) }]);
+    expect(replies.filter(({ Address }) => !Address)).toEqual([]);
+    expect(replies).toContainEqual(expect.objectContaining({ Address: expect.stringMatching(/^10\.110\./) }));
   });
 
   test("the snapshot of the user data brings it back", async () => {

@@ -86,6 +86,7 @@ export interface ControlServerOptions {
   readonly dnsDomains?: readonly string[] | undefined;
   /** The Kubernetes clusters whose nodes may join, by name. */
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
+  readonly refusalOfRelease?: SessionContext["refusalOfRelease"];
   readonly admitServer?: SecureListenerOptions["admitServer"];
   readonly answerMember?: SecureListenerOptions["answerMember"];
   readonly onEphemeralRefused?: SecureListenerOptions["onEphemeralRefused"];
@@ -309,12 +310,13 @@ export class ControlServer {
       random,
       log,
       hub: this.#hub,
-      confinementOf: async (agent) => (await this.#openTenantNodes()).confinementOf(agent),
+      confinementOf: async (agent, tenant) => (await this.#openTenantNodes()).confinementOf(agent, tenant),
       table: this.#table,
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),
       limits: this.#limits,
       pulse: options.pulse,
+      refusalOfRelease: options.refusalOfRelease,
       onReport: options.onReport,
       joined: (stream, session) => {
         this.#admission.passed(stream.caller.address);

@@ -64,7 +64,7 @@ export class Enrollment {
 
 /**
  * Returns the server's authority (PEM) that the token names; for an ephemeral token, also its successors. Sends no secret.
- * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED, CONTROL_CAPABILITY_MISSING
+ * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED
  */
 export async function authorityOfToken(
   server: string,
@@ -78,18 +78,12 @@ export async function authorityOfToken(
   );
 }
 
-/** The pure part of `authorityOfToken`. The reply may come from anybody. */
-export function authorityIn(
+/** The reply may come from anybody. */
+function authorityIn(
   reply: AuthoritiesReply,
   server: string,
   { fingerprint, isEphemeral }: JoinToken,
 ): string {
-  if (isEphemeral && !reply.admitsEphemeral)
-    throw new FabricError(
-      "CONTROL_CAPABILITY_MISSING",
-      `join through server ${server}: its release does not know ephemeral tokens`,
-      { fix: "upgrade all servers", details: { server } },
-    );
   const accepted = withSuccessors(fingerprint, isEphemeral ? reply.successions : []);
   const authorities = reply.certificates.filter((each) => accepted.includes(fingerprintOf(each)));
   // Only the first certificate of a text was compared.

@@ -5,7 +5,6 @@
  * Cost: a fabric without any public address computes only the senders, once per view.
  */
 import { type Cidr, type Ip, isPublicIp } from "../../base/addr/index.ts";
-import { offers, releaseOfNode } from "../../control/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import {
   backendOf,
@@ -35,8 +34,6 @@ type Tunnel = NonNullable<RemoteNode["tunnel"]>;
 type Senders = NonNullable<NodeDesired["vxlanSenders"]>;
 
 export interface OtherNode extends FarFacts {
-  /** Its release ignores the setting of the fabric. */
-  readonly isEarlier: boolean;
   /** The ports that a handshake needs, in words; undefined if neither node is known to accept one. */
   readonly ports: string | undefined;
 }
@@ -142,20 +139,16 @@ export class Sites {
     const reach = reachOf(self, node, surroundings);
     const address = tunnelAddress(self, node);
     const own = tunnelAddress(self, self);
-    const isEarlier = !offers(releaseOfNode(node), "encryption");
     const rule = vxlanRule({
       reach,
-      isEarlier,
       encrypts: this.view.encryption === "on",
-      hasEdge: this.hasEdge,
-      hasEncryptedNetwork: this.hasEncryptedNetwork,
       isDeclared: [self, node].some(({ wireguard }) => wireguard?.publicAddress),
       hasPublicUnderlay: own !== undefined && isPublicIp(own),
     });
     const ends = [portOf(name, address, node.wireguard), portOf(self.name, own, self.wireguard)].flat();
     // Sorted, so that both nodes report the same words.
     const ports = ends.length > 0 && reach !== "link" ? ends.toSorted().join(" and ") : undefined;
-    return { reach, rule, address, isEarlier, ports };
+    return { reach, rule, address, ports };
   }
 }
 

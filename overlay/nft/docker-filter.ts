@@ -5,8 +5,7 @@
  * Invariant: that call overrules only the default. It follows DOCKER-USER and every other rule that chooses among packets,
  * and it skips the connections that outside-clients.ts has marked.
  *
- * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain, because
- * release 0.8.0 then updates and purges everything after a rollback.
+ * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain.
  *
  * iptables refuses a table with an expression that it cannot read, such as nft's `ct`. The rules here therefore match
  * only links, addresses and the mark. They are known by their chain, because `iptables-restore` changes the form of comments.
@@ -17,7 +16,6 @@ import { isDeepStrictEqual } from "node:util";
 import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { acceptChain, closedMark, hostPrefix, outsideMark } from "../entry/ownership.ts";
-import { wireguardPrefix } from "../wireguard/index.ts";
 import { accept, cidrElement, drop, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
 
 /** Tables of iptables-nft(8). */
@@ -32,13 +30,11 @@ export interface ListedFilter {
 interface ListedRule {
   readonly chain: string;
   readonly handle: number;
-  readonly comment?: string;
   readonly expr: readonly NftObject[];
 }
 
 const forwardChain = "FORWARD";
 const userChain = "DOCKER-USER";
-const formerComment = "heddle";
 const containerLinks = `${hostPrefix}*`;
 /** Docker has this chain since version 28, together with the rules that close its bridges. */
 const closingChain = "DOCKER-FORWARD";
@@ -114,23 +110,6 @@ export function filterRemoval(filter: ListedFilter): unknown[] {
   ];
 }
 
-/** Returns the commands that replace the chain by the rules of releases before 0.8.0, so that a rollback loses no packet. */
-export function filterRollback(filter: ListedFilter): unknown[] {
-  if (!hasChain(filter, acceptChain)) return [];
-  const end = rulesIn(filter, userChain).find((rule) =>
-    isDeepStrictEqual(statementsOf(rule), [{ return: null }]),
-  );
-  const relayed = (["iifname", "oifname"] as const).map((key) => link(key, "==", `${wireguardPrefix}*`));
-  const former = [
-    [link("iifname", "==", containerLinks)],
-    [link("oifname", "==", containerLinks)],
-    relayed,
-  ].map((matches) =>
-    addition(filter, { chain: userChain, comment: formerComment, expr: [...matches, accept] }, end),
-  );
-  return [...(hasChain(filter, userChain) ? former : []), ...filterRemoval(filter)];
-}
-
 /** A public address may lead to a container of another node, on a path that has none of Heddle's links. */
 export function passingPools({
   networks,
@@ -165,15 +144,12 @@ function isDefault(rule: ListedRule): boolean {
   );
 }
 
-/** Deletes the calls of Heddle's chain, and the rules that releases before 0.8.0 kept in DOCKER-USER. */
+/** Deletes the calls of Heddle's chain. */
 function deletions(filter: ListedFilter, kept: readonly ListedRule[] = []): unknown[] {
   const calls = rulesIn(filter, forwardChain).filter(
     (rule) => !kept.includes(rule) && rule.expr.some((each) => targetOf(each) === acceptChain),
   );
-  const former = rulesIn(filter, userChain).filter(
-    ({ comment, expr }) => comment === formerComment && !expr.some(isCounter),
-  );
-  return [...calls, ...former].map(({ chain, handle }) => ({
+  return calls.map(({ chain, handle }) => ({
     delete: { rule: { ...place(filter), chain, handle } },
   }));
 }
@@ -202,7 +178,7 @@ function statementsOf({ expr }: ListedRule): NftObject[] {
   return expr.filter((each) => !isCounter(each) && extensionOf(each) !== "comment");
 }
 
-/** iptables gives every rule a counter, also those that `heddle doctor --fix` adds with the same comment. */
+/** iptables gives every rule a counter. */
 function isCounter(statement: NftObject): boolean {
   return "counter" in statement;
 }

@@ -196,15 +196,25 @@ export class DebianMachine {
     return path;
   }
 
-  /** Command prefix that enters all namespaces of PID 1, the only child of unshare. */
-  get #enter(): readonly string[] {
+  /** Returns the path at which the real machine finds a file of this one while it runs, also one below /run. */
+  livePath(path: string): string {
+    return `/proc/${this.#init}/root${path}`;
+  }
+
+  /** The process id of PID 1, the only child of unshare. */
+  get #init(): string {
     const pid = this.#process?.pid ?? 0;
     const [first = ""] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
     if (first === "") throw new Error("Debian has not started");
+    return first;
+  }
+
+  /** Command prefix that enters all namespaces of PID 1. */
+  get #enter(): readonly string[] {
     return [
       "nsenter",
       "--target",
-      first,
+      this.#init,
       "--all",
       "--root",
       "--wd",

@@ -1,5 +1,6 @@
-/** The names and ports of a tenant through an upgrade from the previous release, agent first, and a rollback. */
+/** The names, ports and tokens of a tenant through an upgrade from the previous release, and a rollback. */
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { tenantTemplate } from "../../registry/index.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
@@ -56,7 +57,7 @@ beforeAll(async () => {
   fabric.ask(h1, "cni", "install", "--network", "physics", "--bin-dir", h1.binDir, "--conf-dir", h1.confDir);
   fabric.ask(h1, "wait");
   job = h1.addContainer("job");
-  const portMappings = [24_229, 8600].map((hostPort) => ({ hostPort, containerPort: 80, protocol: "tcp" }));
+  const portMappings = [{ hostPort: 24_229, containerPort: 80, protocol: "tcp" }];
   const cni = new CniRuntime({ binDirs: [h1.binDir], conf: h1.confDir, enter: h1.enter });
   await cni.add({ ...job.attachment, capabilityArgs: { portMappings } });
   api("agent/service/register", { Name: "db", Address: shared, Port: 80 });
@@ -64,24 +65,59 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.dispose());
 
-test("an upgraded agent keeps the container's ports, and takes its service from the operator's", async () => {
-  expect(api("catalog/service/db")).toContain("24229");
+test("an upgrade keeps the container's ports and the tenant's name", async () => {
+  await expect.poll(db).toMatch(/^10\.61\./);
+  await restart("server");
   await restart("agent");
-  await expect.poll(() => api("catalog/service/db")).not.toContain("24229");
-  expect(h1.run(["nft", "list", "ruleset"])).toMatch(/tcp dport 8600 dnat/);
-  expect(fabric.component(h1, "published ports")?.summary).toContain("8600/tcp");
-  await expect.poll(db).toBe(shared);
-  registerJob();
+  expect(api("catalog/service/db")).not.toContain("24229");
+  expect(h1.run(["nft", "list", "ruleset"])).toMatch(/tcp dport 24229 dnat/);
   await expect.poll(db).toMatch(/^10\.61\./);
 });
 
-test("an upgraded server holds the names that exist, and the previous release runs on its store again", async () => {
+test("the tokens that this release creates have the same rights at an agent and a server of the previous one", async () => {
+  const create = (...options: readonly string[]) =>
+    (fabric.ask(h1, "tenant", "token", "create", "--tenant", "physics", ...options) as { secret: string })
+      .secret;
+  const Rules = 'service_prefix "physics-" { policy = "read" } key_prefix "physics/" { policy = "deny" }';
+  const policy: object = JSON.parse(api("acl/policy", { Name: "narrow", Rules }));
+  const TemplatedPolicies = [{ TemplateName: tenantTemplate, TemplateVariables: { Name: "physics" } }];
+  const narrowed: string = JSON.parse(api("acl/token", { Policies: [policy], TemplatedPolicies })).SecretID;
+  const secrets = [create(), create("--read-only"), narrowed];
+  api("kv/physics/a", {});
+  const service = JSON.stringify({ Name: "physics-web", Address: db() });
+  const statusOf = (secret: string, method: string, path: string) => {
+    const request = ["--oauth2-bearer", secret, `-X${method}`, `http://127.0.0.1:8500/v1/${path}`];
+    const body = method === "PUT" ? ["-d", service] : [];
+    return Number(h1.run(["curl", "-so/dev/null", "-w%{http_code}", ...body, ...request]));
+  };
+  const rights = () =>
+    secrets.map((secret) => [
+      statusOf(secret, "GET", "kv/physics/a"),
+      statusOf(secret, "PUT", "kv/physics/a"),
+      statusOf(secret, "PUT", "agent/service/register"),
+    ]);
+  const expected = [
+    [200, 200, 200],
+    [200, 403, 403],
+    [403, 403, 403],
+  ];
+  expect(rights()).toEqual(expected);
+  await restart("agent", programOf(previous));
+  expect(rights()).toEqual(expected);
+  await restart("server", programOf(previous));
+  // A new agent has no rights in its cache.
+  await restart("agent", programOf(previous));
+  expect(rights()).toEqual(expected);
   await restart("server");
+  await restart("agent");
+});
+
+test("the name stays the tenant's without an instance, also after a rollback", async () => {
   await allApplied(h1);
   api("agent/service/deregister/_nomad-task-1", {});
   await allApplied(h1);
   await expect.poll(db).toBe("NXDOMAIN");
-  await restart("server", programOf(previous));
   await restart("agent", programOf(previous));
-  await expect.poll(db).toBe(shared);
+  await restart("server", programOf(previous));
+  await expect.poll(db).toBe("NXDOMAIN");
 });

@@ -7,7 +7,7 @@ export const daemonCodes = [
    */
   "DAEMON_CANNOT_GROW",
   /**
-   * `heddle node leave` changed nothing: containers are attached, no server of this release is connected, or the process
+   * `heddle node leave` changed nothing: containers are attached, no server is connected, or the process
    * is also a server.
    * Fix: Remove the containers, or pass `--force`. Without a server, run `heddle down --purge` on the node and `heddle
    * node forget --force NAME` on another host.
@@ -110,6 +110,11 @@ export const daemonCodes = [
    * Fix: Run `heddle server leave` on that machine, or switch it off and run `heddle server forget NAME`. Then repeat the command, and purge or destroy the machine's disk.
    */
   "DAEMON_NODE_IS_SERVER",
+  /**
+   * `heddle upgrade finish` changed nothing: a server or a live node runs the previous release, or a recovery is running.
+   * Fix: Upgrade the hosts that the message names, or complete the recovery. Then repeat the command.
+   */
+  "DAEMON_UPGRADE_REFUSED",
   /**
    * A running process refused its changed configuration, or did not answer. It keeps its previous settings.
    * Fix: Correct the file as the message says, and reload again. A restart with this file would fail.

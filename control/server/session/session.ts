@@ -14,7 +14,7 @@ import {
   type Due,
   type Timer,
 } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { NodeSync, RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -32,7 +32,6 @@ import {
   type ServerMessage,
   StoreLostSchema,
 } from "../../proto/gen/fabric_pb.ts";
-import { offers } from "../../release/peer-release.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
@@ -47,7 +46,7 @@ import type { ReportOrder } from "./report-sender.ts";
 import { SendQueue } from "./send-queue.ts";
 import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
-import { promisedTo, welcomeOf } from "./welcome.ts";
+import { welcomeOf } from "./welcome.ts";
 
 /** The part of the stream that a session uses. */
 export type SessionStream = Pick<
@@ -55,7 +54,7 @@ export type SessionStream = Pick<
   "caller" | "read" | "writeFrame" | "end" | "fail"
 >;
 
-/** The limits of the session of a tenant's node, or of a node whose release lacks tenants. */
+/** The limits of the session of a tenant's node. */
 export interface Confinement {
   /** Has only the items that the tenant may see. */
   readonly hub: ViewHub;
@@ -72,7 +71,9 @@ export interface SessionContext {
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
   readonly hub: ViewHub;
-  readonly confinementOf: (agent: HelloNode) => Promise<Confinement>;
+  readonly confinementOf: (agent: HelloNode, tenant: string) => Promise<Confinement>;
+  /** Returns the refusal of an agent whose release is too old. It is asked at each heartbeat too, because the level can rise. */
+  readonly refusalOfRelease?: ((agent: HelloNode) => FabricError | undefined) | undefined;
   readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
@@ -119,7 +120,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #expectsFullSync = false;
   /** Created for the first question, because most agents are never asked. */
   #questions: NodeQuestions | undefined;
-  #answersQuestions = false;
 
   constructor(stream: SessionStream, context: SessionContext) {
     const { clock, limits, hub } = context;
@@ -207,7 +207,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
   async ask(json: string, order?: QuestionOrder): Promise<string> {
     const { clock, limits } = this.#context;
     if (this.#phase.kind !== "open" || !this.#agent) throw nodeUnreachable(this.#agent?.name ?? "", "absent");
-    if (!this.#answersQuestions) throw nodeUnreachable(this.#agent.name, "older");
     this.#questions ??= new NodeQuestions(this.#agent.name, clock, limits, (value, wanted) => {
       const slot = `question/${value.number}`;
       if (wanted === "at once") return this.#sendQueue.send(slot, { case: "question", value });
@@ -256,14 +255,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
       return;
     }
     switch (kind.case) {
-      case "heartbeat":
-        if (!this.#admit && this.#needsConfinement(phase.agent)) {
-          this.end(
-            new FabricError(
-              "CONTROL_CLOSED",
-              "keep session: the fabric now has tenants; the agent connects again",
-            ),
-          );
+      case "heartbeat": {
+        const refusal = this.#context.refusalOfRelease?.(phase.agent);
+        if (refusal) {
+          this.end(refusal);
           return;
         }
         this.#reportStoreLost(phase.live);
@@ -273,6 +268,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         phase.live.heartbeat(kind.value.roundTripMs);
         phase.renewal.heartbeat(kind.value.sequence);
         return;
+      }
       case "subscribe":
         this.#subscriptions.subscribe(kind.value, phase.agent.name);
         return;
@@ -303,12 +299,13 @@ export class Session implements Due, MessageReader<AgentMessage> {
   async #join(hello: Hello): Promise<void> {
     const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
     const agent = readHello(hello, this.#stream.caller.certified);
+    const refusal = this.#context.refusalOfRelease?.(agent);
+    if (refusal) return this.end(refusal);
     const held = readClaims(hello);
     table.add(agent, this);
     this.#agent = agent;
-    this.#answersQuestions = hello.answers;
-    if (this.#needsConfinement(agent)) {
-      const { hub, admit } = await this.#context.confinementOf(agent);
+    if (agent.tenant !== undefined) {
+      const { hub, admit } = await this.#context.confinementOf(agent, agent.tenant);
       if (this.#isClosed()) return;
       this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
       this.#admit = admit;
@@ -363,7 +360,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       random,
       renewEveryMs: limits.renewEveryMs,
       onRenewed: (sequence, renewed) => {
-        const { epoch, reclaimAfterMs } = promisedTo(agent.release, renewed);
+        const { epoch, reclaimAfterMs } = renewed;
         const value = create(RenewedSchema, {
           sequence,
           epoch: BigInt(epoch),
@@ -379,7 +376,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     // The agent sends nothing while it waits for the welcome.
     this.#contactAtMs = clock.monotonicMs();
     this.due();
-    const value = welcomeOf(this.#context, promisedTo(agent.release, nodeLease), {
+    const value = welcomeOf(this.#context, nodeLease, {
       takenOver: isTakenOver,
       // In a new epoch, the node claims everything again.
       unconfirmed:
@@ -391,12 +388,6 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#reportStoreLost(live);
     this.#context.joined(this.#stream, this);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
-  }
-
-  /** The first tenant can appear during the session of an earlier node, for example from a backup. */
-  #needsConfinement({ tenant, release }: HelloNode): boolean {
-    if (tenant !== undefined) return true;
-    return !offers(release, "tenants") && !this.#context.registry.tenancy.isEmpty;
   }
 
   /** Answers a heartbeat. Before the welcome, the number 0 tells the agent that its join goes on at a distant store. */

@@ -18,7 +18,6 @@ import {
   topicKey,
   unknownAddress,
 } from "../../../registry/index.ts";
-import { offers, releaseOfNode } from "../../release/peer-release.ts";
 import { type GroupProgressItem, groupProgressKey } from "../../view-items.ts";
 import type { ViewReader } from "./query-view.ts";
 
@@ -36,7 +35,7 @@ const policiesTopic: Topic = { kind: "networkPolicies" };
 const reportsTopic: Topic = { kind: "service", name: evaluatedGroups.service };
 
 /**
- * Sent with each GroupProgressItem. Agents of earlier releases read every item of a service's view as an instance, for
+ * Sent with each GroupProgressItem. Agents may read every item of a service's view as an instance, for
  * their policies and, after a restart, for DNS. These are the fields that they read, of an instance without an address.
  */
 const instanceWithoutAddress = {
@@ -107,7 +106,7 @@ export class GroupProgress {
 
   #itemOf(missing: readonly string[]): GroupProgressItem {
     const nodes = Map.groupBy(missing, (node) => this.#kindOf(node));
-    const named = (kind: "awaited" | "stopped" | "earlier") => nodes.get(kind)?.slice(0, namedNodesMax) ?? [];
+    const named = (kind: "awaited" | "stopped") => nodes.get(kind)?.slice(0, namedNodesMax) ?? [];
     if (nodes.has("awaited"))
       this.#recheck ??= this.#clock.setTimer(recheckMs, () => {
         this.#recheck = undefined;
@@ -117,13 +116,12 @@ export class GroupProgress {
       ...instanceWithoutAddress,
       awaited: named("awaited"),
       stopped: named("stopped"),
-      earlier: named("earlier"),
+      earlier: [],
     };
   }
 
-  #kindOf(node: string): "awaited" | "stopped" | "earlier" {
+  #kindOf(node: string): "awaited" | "stopped" {
     const registry = this.#registry;
-    if (!reportsGroups(registry, node)) return "earlier";
     if (registry.isLive(node)) return "awaited";
     const stoppedAtMs = registry.checkOfNode(node, livenessCheckId)?.changedAtMs ?? this.#startedAtMs;
     return this.#clock.wallMs() - stoppedAtMs < stoppedNodeAwaitedMs ? "awaited" : "stopped";
@@ -144,9 +142,9 @@ export async function whenGroupsReported(
   let missing = registry
     .nodes()
     // The policies of a tenant do not concern the machines of others.
-    .filter(({ fabric }) => tenant === undefined || (fabric?.tenant ?? tenant) === tenant)
+    .filter(({ fabric }) => fabric && (tenant === undefined || (fabric.tenant ?? tenant) === tenant))
     .map(({ name }) => name)
-    .filter((node) => reportsGroups(registry, node) && groupsOf(node).ids.size > 0);
+    .filter((node) => groupsOf(node).ids.size > 0);
   const first = new Map(missing.map((node) => [node, groupsOf(node).digest]));
   const reported = Promise.withResolvers<void>();
   const check = () => {
@@ -192,16 +190,11 @@ function storedGroups(registry: RegistryReads, tenant?: string): Groups {
   return groups;
 }
 
-function reportsGroups(registry: RegistryReads, node: string): boolean {
-  const fabric = registry.node(node)?.fabric;
-  return fabric !== undefined && offers(releaseOfNode(fabric), "group-reports");
-}
-
 function reportOf(registry: RegistryReads, node: string): string {
   return evaluatedGroups.of(registry, node) ?? "";
 }
 
-/** Agents skip a policy of release 0.2.0 whose network has a colon. */
+/** Agents skip an old stored policy whose network has a colon. */
 function groupIdsOfListed(listed: ListedPolicy): readonly string[] {
   const policy = policyOf(listed);
   return isOfCluster(policy) === (listed.origin !== undefined) ? groupIdsOf(policy) : [];

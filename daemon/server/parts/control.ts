@@ -20,13 +20,14 @@ import { removeLeavingNode } from "../addresses/node-departure.ts";
 import { logControl } from "../control-log.ts";
 import { ForeignNodes } from "../foreign-nodes.ts";
 import { watchRecovery } from "../recovery.ts";
-import { guardedPools } from "../releases.ts";
 import { routesToOthers } from "../reports/server-directory.ts";
 import { addressPart } from "../server-address.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { ShutOutNodes } from "../shut-out-nodes.ts";
+import { guardedPools } from "../tenant-pools.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
+import { levelPart } from "./level.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 import { serverWatchPart } from "./watch.ts";
@@ -43,10 +44,11 @@ export const controlPart = serverPart({
     reports: nodeReportsPart,
     watch: serverWatchPart,
     questions: questionsPart,
+    level: levelPart,
   },
   open(
     { options, clock, log, teardown, parts },
-    { address, storage, plan, authority, federation, api, reports, watch, questions },
+    { address, storage, plan, authority, federation, api, reports, watch, questions, level },
   ) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
@@ -90,11 +92,7 @@ export const controlPart = serverPart({
       limits: options.limits?.controlServer ?? {},
       registry,
       writer,
-      pools: foreign.watching(
-        guardedPools(plan.pools, registry, (network) =>
-          parts.hooks.flatMap((hooks) => hooks.routedRanges?.(network) ?? []),
-        ),
-      ),
+      pools: foreign.watching(guardedPools(plan.pools)),
       leave: (node, epoch) =>
         removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch),
       store,
@@ -104,6 +102,7 @@ export const controlPart = serverPart({
       clock,
       federation,
       ...(clusters && { clusters }),
+      refusalOfRelease: (agent) => level.refusalOf(agent),
       admitServer: (joining) => parts.hooks.find(({ admitServer }) => admitServer)?.admitServer?.(joining),
       answerMember: (json, source) =>
         parts.hooks.find(({ answerMember }) => answerMember)?.answerMember?.(json, source),

@@ -1,7 +1,7 @@
 /**
  * The servers that the fabric expects. Each server of a shared store keeps a record in `reports/servers/<id>`, with its
  * rows that are not `ok`. The record has no lease: it stays until an operator forgets the server, because a server that
- * vanished with its record would hide the lost redundancy. Servers of earlier releases get theirs from the others.
+ * vanished with its record would hide the lost redundancy.
  *
  * The id covers host name, address and port, so servers with one host name stay apart.
  */
@@ -35,10 +35,10 @@ const recordShape = z.object({
   version: z.string(),
   /** Identifies the process that `rows` describe. */
   startedAtMs: z.number(),
-  /** Absent if another server wrote the record. */
-  rows: z.array(failingRowShape).exactOptional(),
+  /** The stored record of a missing server may lack them, or have them in an old form. */
+  rows: z.array(failingRowShape).optional().catch(undefined),
   isCrowded: z.boolean().exactOptional(),
-  /** Absent for release 0.6.0 and earlier. */
+  /** Absent in an old record. */
   settings: z.record(z.string(), z.string()).exactOptional(),
 });
 
@@ -101,7 +101,7 @@ export class ServerRoster {
     this.#hasLeft = true;
   }
 
-  /** Stores this server's rows, and the servers without a record. Never rejects: the next call repeats a failed write. */
+  /** Stores this server's rows. Never rejects: the next call repeats a failed write. */
   async update(rows: FailingRow[]): Promise<void> {
     const { registry, clock } = this.#options;
     this.#rows = rows;
@@ -111,19 +111,14 @@ export class ServerRoster {
       missing.map(({ id }) => id),
       clock.wallMs(),
     );
-    const { records } = this.#stored;
-    const changes = new Map<string, string>();
     const running = this.#running();
     this.#isCrowded = running.length > 1 && this.#options.isCrowded?.(running.length) === true;
     const own = { rows, settings: this.#settings, ...(this.#isCrowded && { isCrowded: true }) };
-    for (const server of running) {
-      const isSelf = server.id === this.#self?.id;
-      const text = JSON.stringify({ ...recordOf(server), ...(isSelf && own) });
-      // A server of this release, which has the capability, writes its own.
-      const isOurs = isSelf || !server.capabilities?.includes("reports");
-      if (isOurs && text !== records.get(server.id)) changes.set(server.id, text);
-    }
-    if (changes.size > 0) await this.#stored.write(changes).catch(() => undefined);
+    const self = running.find(({ id }) => id === this.#self?.id);
+    if (!self) return;
+    const text = JSON.stringify({ ...recordOf(self), ...own });
+    if (text !== this.#stored.records.get(self.id))
+      await this.#stored.write(new Map([[self.id, text]])).catch(() => undefined);
   }
 
   /**
@@ -236,6 +231,11 @@ export class ServerRoster {
     const others = this.#options.registry.servers().filter(({ id }) => id !== this.#self?.id);
     return this.#self ? [this.#self, ...others] : others;
   }
+}
+
+/** Returns the name, or the address if the name is not unique. `heddle server forget` accepts both. */
+export function labelOf(server: ExpectedServer, all: readonly ExpectedServer[]): string {
+  return all.some((other) => other !== server && other.name === server.name) ? server.address : server.name;
 }
 
 function recordOf(server: ServerRecord) {

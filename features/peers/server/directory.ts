@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type * as z from "zod";
-import { cidrFamily, familyOf } from "../../../base/addr/index.ts";
+import { cidrFamily } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
@@ -46,8 +46,6 @@ export interface DirectoryOptions {
   ) => Promise<ReadonlyMap<string, { readonly json: string } | { readonly reason: string }>>;
   /** Returns the set that declares a peer. */
   readonly setOf: (name: string) => Promise<string | undefined>;
-  /** @throws CONTROL_CAPABILITY_MISSING */
-  readonly assertOffered: (action: string) => void;
 }
 
 /** Absent fields stay, and `null` removes one. */
@@ -115,7 +113,7 @@ export class PeerDirectory {
     return definePeerSpec({ ...spec, via: this.#options.registry.node(spec.via)?.name ?? spec.via });
   }
 
-  /** Checks what the fabric must have for a new peer. @throws PEER_INVALID, CONTROL_CAPABILITY_MISSING */
+  /** Checks what the fabric must have for a new peer. @throws PEER_INVALID */
   check<Network extends Pick<NetworkRecord, "name" | "pools" | "backend" | "deleting" | "labels">>(
     spec: PeerSpec,
     networks: readonly Network[],
@@ -144,7 +142,6 @@ export class PeerDirectory {
       throw fail(
         `node ${node.name} belongs to another owner than network ${network.name}; choose another --via`,
       );
-    this.#options.assertOffered(`add peer "${spec.name}"`);
     return { network, node };
   }
 
@@ -252,8 +249,7 @@ export class PeerDirectory {
     const { addresses: all, port } = await this.#ask(firstOf(specs), { kind: "peer-reserve", peers }, shape);
     const ranges = fabricRanges(networks, this.#options.registry);
     const records = checked.map(({ spec, id, network, node }, index) => {
-      // A gateway of release 0.6.0 reserves both families.
-      const addresses = (all[index] ?? []).filter((ip) => spec.ipv6 !== false || familyOf(ip) === 4);
+      const addresses = all[index] ?? [];
       const pins = addresses.map((ip) => pinOf(network, ip));
       return {
         spec,

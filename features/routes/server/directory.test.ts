@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { MachineView, Tenancy } from "../../../base/tenancy/index.ts";
-import { capabilities } from "../../../control/index.ts";
 import { visibleItem } from "../../../control/server/tenants/visible-items.ts";
 import { fullBackup } from "../../../daemon/server/full-backup.ts";
 import { type FabricIdentity, routesKey } from "../../../registry/index.ts";
@@ -12,14 +11,12 @@ import { routesPart } from "./part.ts";
 
 const lan = { range: "10.0.5.0/24", via: ["s1"], networks: ["shop"] };
 const shop = { name: "shop", pools: [{ cidr: "10.40.0.0/16" }] };
-const earlier = { version: "0.9.0", capabilities: capabilities.filter((each) => each !== "routes") };
 
 async function open() {
   const server = await declaredFabric();
   const join = async (name: string, more: Partial<FabricIdentity> = {}, id?: string) => {
     const { fabric, ...node } = { ...nodeRecord(name), ...(id && { id }) };
-    const release = { version: "0.10.0", capabilities };
-    await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, release, ...more } }) });
+    await server.writer.upsertNode({ ...node, ...(fabric && { fabric: { ...fabric, ...more } }) });
   };
   await join("s1");
   await join("s2");
@@ -70,13 +67,6 @@ describe("add()", () => {
     await expect(async () => routes.add({ ...lan, ...change })).rejects.toThrow(message);
   });
 
-  test("refuses a route while a node runs an earlier release", async () => {
-    const { routes, join } = await open();
-    await join("old", { release: earlier });
-    await expect(routes.add({ ...lan, via: ["old"] })).rejects.toThrow("runs a release without routes");
-    await expect(routes.add(lan)).rejects.toMatchObject({ code: "CONTROL_CAPABILITY_MISSING" });
-  });
-
   test("stores only one of two overlapping routes that arrive together", async () => {
     const { routes } = await open();
     await Promise.allSettled([routes.add(lan), routes.add({ ...lan, range: "10.0.4.0/23" })]);
@@ -94,9 +84,7 @@ describe("add()", () => {
 test("a later pool cannot overlap a route", async () => {
   const { routes, fabric, parts } = await open();
   await routes.add(lan);
-  await expect
-    .poll(() => parts.hooks.flatMap((hooks) => hooks.routedRanges?.("shop") ?? []))
-    .toEqual([lan.range]);
+  await expect.poll(() => parts.hooks.flatMap((hooks) => hooks.routedRanges?.() ?? [])).toEqual([lan.range]);
   const pools = [{ cidr: "10.0.0.0/16" }];
   await expect(fabric.updateNetwork("shop", { pools })).rejects.toThrow("the range of a route");
   await expect(fabric.createNetwork({ name: "late", pools })).rejects.toThrow("the range of a route");
@@ -126,17 +114,13 @@ describe("update()", () => {
     expect(await routes.update(lan.range, { via: ["s1"] })).not.toMatchObject(replaced);
   });
 
-  test("restricts and repairs a route while its gateway is gone, and a node runs an earlier release", async () => {
-    const { routes, join, writer } = await open();
+  test("restricts and repairs a route while its gateway is gone", async () => {
+    const { routes, writer } = await open();
     await routes.add({ ...lan, nodes: true });
     await writer.removeNode("s1");
-    await join("old", { release: earlier });
     expect(await routes.update(lan.range, { nodes: false })).toMatchObject({ nodes: false });
     await expect(routes.update(lan.range, { via: ["s1"] })).rejects.toThrow("is not in the fabric");
     expect(await routes.update(lan.range, { via: ["s2"] })).toMatchObject({ via: ["s2"] });
-    await expect(routes.update(lan.range, { nodes: true })).rejects.toMatchObject({
-      code: "CONTROL_CAPABILITY_MISSING",
-    });
   });
 });
 
@@ -222,8 +206,8 @@ test("a declaration creates, restores, widens and removes a route", async () => 
   expect(await routes.list()).toEqual([]);
 });
 
-test("a declared route is restricted and restored while a gateway is gone, and a node runs an earlier release", async () => {
-  const { routes, apply, restorer, writer, join } = await open();
+test("a declared route is restricted and restored while a gateway is gone", async () => {
+  const { routes, apply, restorer, writer } = await open();
   const declared = (nodes: boolean, via = ["s1", "s2"]) => ({
     set: "site",
     routes: [{ ...lan, via, nodes }],
@@ -232,7 +216,6 @@ test("a declared route is restricted and restored while a gateway is gone, and a
   await writer.removeNode("s1");
   await apply(declared(false));
   await routes.update(lan.range, { nodes: true });
-  await join("old", { release: earlier });
   await restorer.check();
   expect(await routes.get(lan.range)).toMatchObject({ nodes: false });
   await expect(apply(declared(false, ["s2", "nobody"]))).rejects.toThrow("is not in the fabric");

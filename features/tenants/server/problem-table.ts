@@ -75,6 +75,8 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "server-unreachable": nothing,
   "node-one-server": nothing,
   "settings-differ": nothing,
+  "upgrade-unfinished": nothing,
+  "release-too-old": nothing,
   "recovery-running": nothing,
   "store-older": nothing,
   "tenant-nodes-newer": nothing,
@@ -228,8 +230,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "host-firewall": node("the host's firewall may drop packets of containers"),
   "host-dns-redirect": node("containers may not resolve the names of the fabric"),
   "host-masquerade": node("traffic between containers may arrive with another source address"),
-  "host-rate-limits": nothing,
-  "host-forwarding": nothing,
   "host-ports": nothing,
   "host-resolver": noOutsideNames,
   "host-engine-dns": nothing,
@@ -241,7 +241,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "consul-copy-incomplete": nothing,
   "consul-used-after-switch": nothing,
   "consul-written-after-switch": nothing,
-  "release-lacks-feature": nothing,
   "descriptors-exhausted": nothing,
   "watchers-refused": nothing,
   "client-limited": named(
@@ -262,7 +261,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
   "process-silent": nothing,
   "part-starting": nothing,
   "part-unreadable": nothing,
-  unclassified: nothing,
 };
 
 /** A tenant sees nothing of a code that only a later release knows. */

@@ -72,8 +72,8 @@ export function buildCorednsImage(directory: string): string {
  * Follows the last stage of the Dockerfile: its tools, copied files and entrypoint. The checkout stands in for the build
  * stage, so `dist/release` must be current.
  */
-export function buildHeddleImage(directory: string): string {
-  const dockerfile = readFileSync(join(projectRoot, "Dockerfile"), "utf8");
+export function buildHeddleImage(directory: string, checkout = projectRoot, names = heddleImages): string {
+  const dockerfile = readFileSync(join(checkout, "Dockerfile"), "utf8");
   const stage = dockerfile.slice(dockerfile.lastIndexOf("\nFROM "));
   const find = (pattern: RegExp) => {
     const found = pattern.exec(stage)?.[1];
@@ -81,7 +81,7 @@ export function buildHeddleImage(directory: string): string {
     return found;
   };
   const home = find(/^WORKDIR (.+)$/m);
-  return buildImage(directory, heddleImages, JSON.parse(find(/^ENTRYPOINT (.+)$/m)), (root) => {
+  return buildImage(directory, names, JSON.parse(find(/^ENTRYPOINT (.+)$/m)), (root) => {
     writeBaseRoot(root);
     chmodSync(join(root, "tmp"), 0o1777);
     for (const tool of find(/for tool in ([^;]+);/).split(" ")) copyProgram(root, tool);
@@ -90,7 +90,7 @@ export function buildHeddleImage(directory: string): string {
       const target = sources.pop() ?? "";
       for (const source of sources) {
         const to = join(root, home, target, target.endsWith("/") ? basename(source) : "");
-        cpSync(join(projectRoot, source), to, { recursive: true });
+        cpSync(join(checkout, source), to, { recursive: true });
       }
     }
     const [program = "", link = ""] = find(/ln -sf (\S+ \S+)/).split(" ");

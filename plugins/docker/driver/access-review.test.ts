@@ -5,7 +5,8 @@ import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { AccessReview, type AccessReviewOptions, narrowed } from "./access-review.ts";
 import { DockerJournal } from "./journal.ts";
 
-const [ipv4, ipv6] = [parseIp("10.1.0.2"), parseIp("fd01::2")];
+const ipv4 = parseIp("10.1.0.2");
+const ipv6 = parseIp("fd01::2");
 const loopback = parseIp("127.0.0.1");
 /** A port at the wildcards of both families. */
 const stored = [ipv4, ipv6].map((ip) => ({ ip, protocol: "tcp", port: 80, hostPort: 8080 }) as const);

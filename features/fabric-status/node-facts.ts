@@ -1,3 +1,4 @@
+/** Reads what a server knows of each node of the fabric, for the status of the fabric and for that of a tenant. */
 import { nodeStatusShape, statusShare } from "../../daemon/process/index.ts";
 import type { NodeReports, ServerWatch } from "../../daemon/server/index.ts";
 import { nodeMaintenanceCheck, type RegistryReads, underlayOf } from "../../registry/index.ts";
@@ -29,7 +30,6 @@ export function readNodeFacts(
       isOverdue: overdue.has(name),
       isRevoked: fabric.isRevoked === true,
       isEphemeral: fabric.isEphemeral === true,
-      canReport: true,
       status: hasReports && share?.isCurrent ? share.value : undefined,
     };
   });

@@ -95,7 +95,8 @@ test("a server on 0.0.0.0 stays closed to a node with only IPv6, until the print
 });
 
 test("an agent drops a server that was forgotten, and the command and the status name a template that had no other", async () => {
-  const { id } = createToken(s3, "--ephemeral", "--address", addresses.s3);
+  const body = { ephemeral: true, servers: [addresses.s3] };
+  const { id } = askApi<{ id: string }>(s3, "tokens", { prefer: "server", body });
   await stop(s3);
   const { stderr } = await waitFor("the server to be forgotten", () => {
     const result = h1.tryRun(h1.heddle("server", "forget", addresses.s3));

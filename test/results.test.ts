@@ -51,6 +51,18 @@ test("a failure is printed even after a later pass, and a later failure ends a p
   expect(verdict()).toContain("\n2 of 3 files passed; 1 failed;");
 });
 
+test("the verdict lists a failure as a race only if the second run has passed", () => {
+  add("a.test.ts");
+  for (const path of ["b.test.ts", "c.test.ts"]) add(path, { failures });
+  add("b.test.ts", { failures, isSecondRun: true });
+  add("c.test.ts", { isSecondRun: true });
+  add("b.test.ts");
+  expect(verdict().match(/^RACE.*/gm)).toEqual([
+    "RACE: c.test.ts failed at 2027-01-02 10:00 UTC on new, and then passed alone:",
+  ]);
+  expect(verdict()).toContain("3 of 3 files passed; 2 passed only after a failure; races in c.test.ts;");
+});
+
 test("a torn line costs no other result", () => {
   add("a.test.ts");
   appendFileSync(join(folder, "results.jsonl"), '\n{"path":"b.t');

@@ -16,6 +16,10 @@ export interface Result {
   readonly seconds: number;
   /** Empty if the file has passed. */
   readonly failures: readonly string[];
+  /** The whole errors and the console output of a failed file. */
+  readonly output?: string;
+  /** The file ran alone after its failure (`test/second-run.ts`). If it has passed, that failure was a race. */
+  readonly isSecondRun?: boolean;
 }
 
 export class Results {
@@ -42,9 +46,15 @@ export class Results {
     const runs = this.#runsOf(paths);
     const passed = this.passed(paths);
     const failedRuns = runs.filter(({ failures }) => failures.length > 0);
-    const history = failedRuns.map(({ path, at, commit, failures }) => {
-      const later = passed.has(path) ? ", and passed later" : "";
-      return `${path} failed at ${at.slice(0, 16).replace("T", " ")} UTC on ${commit}${later}:\n${failures.join("")}`;
+    const races = failedRuns.filter((run) => {
+      const next = runs.slice(runs.indexOf(run) + 1).find(({ path }) => path === run.path);
+      return next?.isSecondRun && next.failures.length === 0;
+    });
+    const history = failedRuns.map((run) => {
+      const { path, at, commit, failures } = run;
+      const isRace = races.includes(run);
+      const later = isRace ? ", and then passed alone" : passed.has(path) ? ", and passed later" : "";
+      return `${isRace ? "RACE: " : ""}${path} failed at ${at.slice(0, 16).replace("T", " ")} UTC on ${commit}${later}:\n${failures.join("")}`;
     });
     const failed = new Set(failedRuns.map(({ path }) => path));
     const stillFailing = [...failed].filter((path) => !passed.has(path)).length;
@@ -53,6 +63,8 @@ export class Results {
       [paths.length - passed.size - stillFailing, "did not run"],
       [failed.size - stillFailing, "passed only after a failure"],
     ].flatMap(([count, what]) => (count === 0 ? [] : `; ${count} ${what}`));
+    const raced = [...new Set(races.map(({ path }) => path))];
+    if (raced.length > 0) remarks.push(`; races in ${raced.join(", ")}`);
     const [oldest] = lastOf(runs).toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
     if (oldest) {
       const hours = ((now.getTime() - Date.parse(oldest.at)) / 3_600_000).toFixed(1);

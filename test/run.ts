@@ -1,4 +1,6 @@
 /** `npm test`: installs the packages of the selected tests, builds what they need, and starts Vitest in a sandbox. */
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseCLI } from "vitest/node";
 import { messageOf } from "../base/errors/index.ts";
@@ -10,9 +12,10 @@ import { describeMissing } from "./lab/programs.ts";
 import { type PlannedFile, plannedFiles } from "./plan.ts";
 import { filesLeftOut, prerequisitesOf } from "./prerequisites.ts";
 import { recordSeconds } from "./recorded-seconds.ts";
-import { recordVariable } from "./result-recorder.ts";
+import { outcomeVariable, recordVariable, secondRunVariable } from "./result-recorder.ts";
 import { currentCommit, Results } from "./results.ts";
 import { projectRoot } from "./rules/source-files.ts";
+import { type FirstRun, type Outcome, repeatFailed } from "./second-run.ts";
 import { tiersNamed, tiersVariable } from "./tiers.ts";
 import { checkSandboxPrivileges, runInSandbox } from "./world.ts";
 
@@ -20,6 +23,7 @@ const usage = `npm test                          run the tier quick
 npm test -- ipam/                 run the files of any tier whose path contains this text
 npm test -- --tier landing        run another tier: landing, share1 to share8, share (that of test/landing-share), shares or all
 npm test -- --continue            leave out the files whose last run has passed, and end with the verdict
+npm test -- --once                do not run a failed file once more
 npm test -- --record              also write the measured seconds into test/seconds.json
 
 Other options go to Vitest, such as -t TITLE; \`npx vitest --help\` lists them.
@@ -35,6 +39,7 @@ async function main(words: readonly string[]): Promise<number> {
   const own = new Set<string>();
   const rest = words.values();
   for (const word of rest) {
+    if (word === "--once") continue;
     if (word === "--record" || word === "--continue") own.add(word);
     else if (word === "--tier") names.push(rest.next().value ?? "");
     else if (word.startsWith("--tier=")) names.push(word.slice("--tier=".length));
@@ -44,7 +49,7 @@ async function main(words: readonly string[]): Promise<number> {
   const files = select(names, filter);
   const isWhole = options.testNamePattern === undefined && !filter.some((each) => /:\d+$/.test(each));
   if (!isWhole) {
-    if (own.size === 0) return run(files, args);
+    if (own.size === 0) return (await run(files, args)).status;
     throw new Error(`read ${[...own][0]}: only whole files have results; remove -t and line numbers`);
   }
 
@@ -54,11 +59,20 @@ async function main(words: readonly string[]): Promise<number> {
   const done = own.has("--continue") ? results.passed(paths) : new Map();
   const open = files.filter(({ path }) => !done.has(path));
   if (done.size > 0) process.stdout.write(`${done.size} of ${files.length} files have passed already.\n`);
-  const openArgs = [
+  const argsFor = (chosen: readonly string[]) => [
     ...args.filter((each) => !filter.includes(each)),
-    ...open.map(({ path }) => join(projectRoot, path)),
+    ...chosen.map((path) => join(projectRoot, path)),
   ];
-  const status = open.length === 0 ? 0 : await run(open, done.size > 0 ? openArgs : args);
+  const runAlone = (path: string) => {
+    process.env[secondRunVariable] = "1";
+    return runVitest(argsFor([path])).status;
+  };
+  const write = (text: string) => process.stdout.write(text);
+  let status = 0;
+  if (open.length > 0) {
+    const first = await run(open, done.size > 0 ? argsFor(open.map(({ path }) => path)) : args);
+    status = words.includes("--once") ? first.status : repeatFailed(first, runAlone, write);
+  }
   const passed = results.passed(paths);
   if (own.has("--record")) recordSeconds(passed);
   if (!own.has("--continue") && !names.includes("all")) return status;
@@ -66,8 +80,8 @@ async function main(words: readonly string[]): Promise<number> {
   return status || Number(passed.size < files.length);
 }
 
-/** Returns the exit status of Vitest. `args` must select these files among those of their tiers. */
-async function run(files: readonly PlannedFile[], args: readonly string[]): Promise<number> {
+/** `args` must select these files among those of their tiers. */
+async function run(files: readonly PlannedFile[], args: readonly string[]): Promise<FirstRun> {
   checkSandboxPrivileges();
   const selected = [...new Set(files.map(({ tier }) => tier))];
   installFor(purposeOf(selected));
@@ -82,15 +96,23 @@ async function run(files: readonly PlannedFile[], args: readonly string[]): Prom
     );
 
   process.env[tiersVariable] = selected.join();
-  const status = runInSandbox([
-    process.execPath,
-    "node_modules/vitest/vitest.mjs",
-    "run",
-    "--project=!rules",
-    ...args,
-  ]);
+  const ended = runVitest(args);
   if (leftOut.size > 0) process.stderr.write(`${describeMissing(leftOut)}\n`);
-  return status;
+  return ended;
+}
+
+function runVitest(args: readonly string[]): FirstRun {
+  const folder = mkdtempSync(join(tmpdir(), "heddle-outcome-"));
+  const file = join(folder, "outcome.json");
+  process.env[outcomeVariable] = file;
+  try {
+    const vitest = [process.execPath, "node_modules/vitest/vitest.mjs", "run", "--project=!rules"];
+    const status = runInSandbox([...vitest, ...args]);
+    const outcome = existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as Outcome) : undefined;
+    return { status, outcome };
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
 }
 
 /** @throws if a filter selects nothing, because a mistyped path beside a right one would go unnoticed */

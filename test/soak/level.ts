@@ -18,7 +18,19 @@ export function judgeLevel(series: readonly number[], growthMax: GrowthMax): Lev
   return judgeSecondHalf(series.slice(-2 * quarter), growthMax);
 }
 
-/** The same for a series that covers only the second half of the run. */
+/**
+ * The same for a series of bursts, such as tracked flows, which expire together. Its values have gaps between them, and the
+ * median can fall on either side of a gap. A leak also raises the floor between the bursts, so this compares the lowest deciles.
+ */
+export function judgeFloor(series: readonly number[], growthMax: GrowthMax): Level {
+  const quarter = Math.max(1, Math.floor(series.length / 4));
+  const floorOf = (part: readonly number[]) => part.toSorted((a, b) => a - b)[Math.floor(quarter / 10)] ?? 0;
+  const before = floorOf(series.slice(-2 * quarter, -quarter));
+  const after = floorOf(series.slice(-quarter));
+  return { before, after, isLevel: after - before <= growthMax(before) };
+}
+
+/** Like `judgeLevel`, for a series that covers only the second half of the run. */
 export function judgeSecondHalf(series: readonly number[], growthMax: GrowthMax): Level {
   const quarter = Math.floor(series.length / 2);
   const before = median(series.slice(0, quarter));

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fastPathAttached } from "../lab/fast-path.ts";
 import { type Collector, createCollector } from "./collector.ts";
-import { judgeLevel, judgeSecondHalf, type Level } from "./level.ts";
+import { judgeFloor, judgeLevel, judgeSecondHalf, type Level } from "./level.ts";
 import { apiOf, openSoaked, type Soaked, type SoakedProcess } from "./soaked-fabric.ts";
 import { type Usage, usageOf } from "./usage.ts";
 import { openWorkloads, type Workload } from "./workloads.ts";
@@ -47,6 +47,8 @@ const memoryGrowthShareMax = 0.05;
 const storeStepMib = 1;
 const descriptorGrowthMax = 3;
 const flowGrowthShareMax = 0.05;
+/** Single flows come and go beside the bursts, such as a ping or a connection in TIME_WAIT. */
+const strayFlowsMax = 5;
 
 export async function soak(options: SoakOptions, print: (line: string) => void): Promise<readonly Verdict[]> {
   const { minutes, hasFastPath, isLight } = options;
@@ -158,7 +160,9 @@ function judgeUsage({ name, samples, retained, program }: Sampled): Verdict[] {
       : judgeLevel(seriesOf("memoryMib"), ofMemory),
     "open files": judgeLevel(seriesOf("descriptors"), () => descriptorGrowthMax),
     ...(program && {
-      "tracked flows": judgeLevel(seriesOf("trackedFlows"), (before) => before * flowGrowthShareMax),
+      "tracked flows": judgeFloor(seriesOf("trackedFlows"), (before) =>
+        Math.max(strayFlowsMax, before * flowGrowthShareMax),
+      ),
     }),
   };
   const verdicts = Object.entries(levels).map(([resource, level]) => verdictOf(`${name} ${resource}`, level));

@@ -25,7 +25,7 @@ const result = z
       .array(z.strictObject({ node: z.string(), waitsFor: z.string() }))
       .describe("Nodes that were not done when the time was over."),
     down: z.array(z.string()).describe("Nodes that were left out, because their agents are down."),
-    tooOld: z.array(z.string()).describe("Living nodes whose release cannot answer."),
+    tooOld: z.array(z.string()).describe("Always empty: every node that a server admits can answer."),
     serversWaitFor: z.string().exactOptional().describe("Present if the servers were not done in time."),
   })
   .register(models, { id: "WaitResult" });

@@ -6,6 +6,7 @@ export { Attempts, failingWork } from "./attempts.ts";
 export { Backoff, backoffMs } from "./backoff.ts";
 export type { Clock, Timer } from "./clock.ts";
 export { type Deadline, Deadlines, type Due } from "./deadlines.ts";
+export { dueWork, slowPassMs } from "./due-work.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";
 export { every } from "./every.ts";
 export { pause } from "./pause.ts";

@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { failingWork } from "./attempts.ts";
+import { dueWork, slowPassMs } from "./due-work.ts";
 import { Runner, type RunnerOptions } from "./runner.ts";
 
 const broken = new Error("broken");
@@ -220,3 +221,66 @@ test.each([undefined, broken])(
     expect(onFailure).not.toHaveBeenCalled();
   },
 );
+
+test("dueWork() covers the requests before its call, so a loop that is never idle does not hold it", async () => {
+  const { clock, runner, end } = setUp();
+  runner.request();
+  runner.request();
+  const [work] = dueWork(clock);
+  await end();
+  runner.request();
+  expect([work?.action, work?.state()]).toEqual(["work", "due"]);
+  await end();
+  expect([runner.isRunning, work?.state()]).toEqual([true, "done"]);
+  await end();
+  expect(dueWork(clock)).toEqual([]);
+});
+
+test("dueWork() has a request for the next turn, but neither a delay nor the interval", async () => {
+  const { clock, runner, end } = setUp({ intervalMs: 100 });
+  runner.requestIn(50);
+  await clock.advance(50);
+  expect([runner.isRunning, dueWork(clock)]).toEqual([true, []]);
+  runner.requestIn(0);
+  await end();
+  expect(dueWork(clock)).toHaveLength(1);
+  await end();
+  expect(dueWork(clock)).toEqual([]);
+});
+
+test("a failed pass and a stop end the due work", async () => {
+  const { clock, runner, end } = setUp({ retryMs: 100 });
+  runner.request();
+  await end(broken);
+  expect(dueWork(clock)).toEqual([]);
+  runner.request();
+  const [work] = dueWork(clock);
+  runner.stop();
+  runner.request();
+  expect([work?.state(), dueWork(clock)]).toEqual(["done", []]);
+});
+
+test("a loop is slow from a long pass on, until a pass is quick again", async () => {
+  const { clock, runner, end } = setUp();
+  const states = () => dueWork(clock).map((work) => work.state());
+  runner.request();
+  await clock.advance(slowPassMs + 1);
+  expect(states()).toEqual(["slow"]);
+  await end();
+  runner.request();
+  expect(states()).toEqual(["slow"]);
+  await end();
+  runner.request();
+  expect(states()).toEqual(["due"]);
+});
+
+test("promised work stays due through a long pass and a failure, until a retry succeeds", async () => {
+  const { clock, runner, end } = setUp({ isPromised: true, retryMs: 100 });
+  runner.request();
+  const [work] = dueWork(clock);
+  await clock.advance(slowPassMs + 1);
+  await end(broken, 100);
+  expect(work?.state()).toBe("due");
+  await end();
+  expect(work?.state()).toBe("done");
+});

@@ -4,6 +4,8 @@
  * Always holds: one pass runs at a time, and every request is followed by a pass that begins after it. Requests during a
  * pass share the next one. A pass replaces the one that was scheduled, so each pass must do all the work that is due.
  *
+ * A request without a delay is due work (due-work.ts), for which `heddle wait` waits. A delay or the interval is not.
+ *
  * Cost: at most one timer, and none while no pass is scheduled.
  */
 
@@ -11,9 +13,10 @@ import { detach, guarded } from "../defects/index.ts";
 import { Attempts, type AttemptsOptions, type FailingWork } from "./attempts.ts";
 import { backoffMs } from "./backoff.ts";
 import type { Timer } from "./clock.ts";
+import { type DueOptions, Requests } from "./due-work.ts";
 import { nextPassMs } from "./tick.ts";
 
-export interface RunnerOptions extends AttemptsOptions {
+export interface RunnerOptions extends AttemptsOptions, DueOptions {
   /** `isScheduled` is true if a delay has ended, and false if only `request` caused the pass. */
   readonly pass: (isScheduled: boolean) => unknown;
   /** Delay between the end of a pass and the next one, adjusted to the clock's tick. Without it, the runner waits for a request. */
@@ -35,11 +38,13 @@ export class Runner {
   #queued: "request" | "schedule" | undefined;
   #isClosed = false;
   readonly #attempts: Attempts;
+  readonly #requests: Requests;
 
   /** Runs nothing before the first call of `start`, `request` or `requestIn`. */
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#attempts = new Attempts(options);
+    this.#requests = new Requests(options);
   }
 
   get isRunning(): boolean {
@@ -62,6 +67,7 @@ export class Runner {
 
   /** Starts a pass before it returns, or directly after the current pass. */
   request(): void {
+    if (!this.#isClosed) this.#requests.add();
     if (this.#running) this.#queued ??= "request";
     else if (!(this.#options.waitsForRetry && this.#attempts.failures > 0 && this.#scheduled))
       this.#begin(false);
@@ -71,6 +77,7 @@ export class Runner {
   requestIn(delayMs: number): void {
     const { clock } = this.#options;
     const dueMs = clock.monotonicMs() + delayMs;
+    if (!this.#isClosed && delayMs <= 0) this.#requests.add();
     if (this.#isClosed || (this.#scheduled && this.#scheduled.dueMs <= dueMs)) return;
     this.#scheduled?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
@@ -97,6 +104,7 @@ export class Runner {
     this.#isClosed = true;
     this.#scheduled?.timer.cancel();
     this.#attempts.reset();
+    this.#requests.served(this.#requests.count);
   }
 
   /** Stops, and resolves when the current pass has ended. */
@@ -111,12 +119,13 @@ export class Runner {
 
   async #run(isScheduled: boolean): Promise<void> {
     if (this.#isClosed) return;
-    const { clock, pass, intervalMs } = this.#options;
+    const { clock, pass, intervalMs, isPromised } = this.#options;
     // Set before the pass begins, because the pass may request another.
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#running = promise;
     this.#scheduled?.timer.cancel();
     this.#scheduled = undefined;
+    const requests = this.#requests.count;
     try {
       await pass(isScheduled);
       this.#attempts.reset();
@@ -124,6 +133,7 @@ export class Runner {
     } catch (error) {
       if (!this.#isClosed) this.#fail(error);
     }
+    if (!isPromised || this.#attempts.failures === 0) this.#requests.served(requests);
     const queued = this.#queued;
     this.#queued = undefined;
     this.#running = undefined;

@@ -54,7 +54,7 @@ function timeoutOf({ timeout = "30s" }: WaitOptions): number {
   throw new FabricError("CLI_USAGE", `read --timeout ${JSON.stringify(timeout)}: give 1ms to 10m`);
 }
 
-/** @throws CONTROL_CAPABILITY_MISSING, and the errors of the route */
+/** @throws the errors of the route */
 async function request(options: WaitOptions, timeoutMs: number): Promise<BarrierResult> {
   const startMs = performance.now();
   const waitedMs = () => Math.round(performance.now() - startMs);
@@ -65,12 +65,6 @@ async function request(options: WaitOptions, timeoutMs: number): Promise<Barrier
       const client = connect({ ...options, timeoutMs: leftMs + responseMarginMs });
       return { ...(await client.json<BarrierResult>("GET", path)), waitedMs: waitedMs() };
     } catch (cause) {
-      if (isFabricError(cause, "API_RESPONSE") && cause.details["status"] === 404)
-        throw new FabricError(
-          "CONTROL_CAPABILITY_MISSING",
-          "wait for the nodes: the server's release is too old for this; upgrade the servers",
-          { cause },
-        );
       if (!isFabricError(cause) || !temporary.includes(cause.code)) throw cause;
       if (waitedMs() + retryMs >= timeoutMs) throw unanswered(cause, timeoutMs);
       await sleep(retryMs);
@@ -86,13 +80,13 @@ function unanswered(cause: FabricError, timeoutMs: number): FabricError {
 }
 
 function resultLines(result: BarrierResult): readonly string[] {
-  const { complete, waitedMs, applied, lagging, down, tooOld, serversWaitFor } = result;
+  const { complete, waitedMs, applied, lagging, down, serversWaitFor } = result;
   const line = (nodes: readonly string[], text: string) =>
     nodes.length === 0 ? [] : [`${someOf(nodes, namesMax)}: ${text}`];
   const byReason = [...Map.groupBy(lagging, ({ waitsFor }) => waitsFor)];
   const time = formatDuration(waitedMs);
   return [
-    complete || applied > 0
+    complete
       ? `all earlier changes are in force on ${count(applied, "node")}, after ${time}`
       : `earlier changes are not confirmed after ${time}`,
     ...(serversWaitFor === undefined ? [] : [`the servers wait for ${serversWaitFor}`]),
@@ -102,7 +96,6 @@ function resultLines(result: BarrierResult): readonly string[] {
         `lagging; waits for ${reason}`,
       ),
     ),
-    ...line(tooOld, "too old to answer; upgrade the agent"),
     ...line(down, "down, and not waited for; containers that still run there keep the previous rules"),
   ];
 }

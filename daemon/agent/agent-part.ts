@@ -46,6 +46,9 @@ export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, H
    * Tells `heddle wait` what the part still waits for before the node has the changes that the part knows. The text
    * completes "waits for …" and names no service. Undefined means done, and anything else is asked again. A part that is
    * never idle on a busy node returns a promise that covers only the changes known at the call.
+   *
+   * The barrier waits for the requested passes of every `Runner` anyway. A part needs this hook only if the end of a pass does
+   * not prove that the change is in force, for example because the kernel has refused an entry.
    */
   pending?(): string | undefined | Promise<string | undefined>;
 }

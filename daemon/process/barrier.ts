@@ -1,6 +1,7 @@
 /** Code that servers and agents share for `heddle wait` (docs/internals/decisions/control.md#barrier). */
 import * as z from "zod";
-import { type Clock, pause } from "../../base/clock/index.ts";
+import { type Clock, dueWork, pause } from "../../base/clock/index.ts";
+import type { Log } from "./log.ts";
 
 export const barrierLimits = {
   /** Calls of `heddle wait` that one server leads at the same time. */
@@ -26,6 +27,22 @@ export const barrierQuestion = z.object({
 
 /** Without `pending`, the node has applied everything. */
 export const barrierAnswer = z.object({ pending: z.string().optional() });
+
+/**
+ * Returns a function that names a loop which still owes a pass to a request before this call. The text completes
+ * "waits for …". A slow loop is logged instead, because one system that hangs must not stop every deployment.
+ */
+export function pendingWork(clock: Clock, log?: Pick<Log, "info">): () => string | undefined {
+  let open = dueWork(clock);
+  return () => {
+    open = open.filter(({ action, state }) => {
+      const current = state();
+      if (current === "slow") log?.info({ action }, "the barrier does not wait for slow background work");
+      return current === "due";
+    });
+    return open[0] && `background work: ${open[0].action}`;
+  };
+}
 
 /**
  * Calls `isDone` until it returns true, and returns false if the signal aborts first. The pauses grow with the time

@@ -39,8 +39,6 @@ export interface ServerHooks {
   askNode?(node: string, json: string): Promise<string>;
   /** The sessions of this server's agents. One part has this hook. */
   readonly sessions?: Pick<ControlServer, "askNode" | "connectedNodes" | "viewsCaughtUp">;
-  /** Tells `heddle wait` which writes the part still owes to earlier changes. The text completes "waits for …". */
-  pending?(): string | undefined;
   /** Rejects if this server cannot admit another one. */
   assertMayGrow?(): Promise<void>;
   /** Replies to a server that has shown a valid token. One part has this hook. */

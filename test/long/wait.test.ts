@@ -1,9 +1,8 @@
-/** `heddle wait` with two servers on etcd, each with one agent, and beside an earlier release. */
+/** `heddle wait` with two servers on etcd, each with one agent. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { current, type HostName, MixedFabric } from "../lab/mixed-fabric.ts";
-import { earlierRelease } from "../lab/releases.ts";
 
 let fabric: MixedFabric;
 
@@ -39,12 +38,4 @@ test("the barrier survives the loss of the client's server", async () => {
   await fabric.kill("s2");
   expect(waitByCommand()).toMatchObject({ applied: 2, down: [] });
   await fabric.start("s2");
-});
-
-test("an agent of an earlier release is named, and passes the request on", async () => {
-  await fabric.install("h2", earlierRelease("0.4.0"));
-  const h2 = fabric.host("h2");
-  const { status, stdout } = h2.tryRun(h2.heddle("wait"));
-  expect(status).toBe(1);
-  expect(stdout).toMatch(/on 1 node, .*\nh2: too old to answer; upgrade the agent\n$/);
 });

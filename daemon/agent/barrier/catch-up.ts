@@ -1,20 +1,22 @@
 /**
  * The agent's share of `heddle wait`. The question arrives behind the updates of all views, so the node knows every
- * earlier change by then. DNS answers from those views. It remains to wait for the kernel, and for the records that the
- * node publishes in reaction.
+ * earlier change by then. DNS answers from those views. It remains to wait for the kernel, for the loops, and for the
+ * records that the node publishes in reaction.
  *
  * Each step has to be done once, not all of them at the same moment: on a busy node that moment may never come.
  */
 import { type Clock, pause, waitAtMost } from "../../../base/clock/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
 import type { ControlClient } from "../../../control/index.ts";
-import { barrierLimits, barrierQuestion, pollUntil } from "../../process/barrier.ts";
+import { barrierLimits, barrierQuestion, pendingWork, pollUntil } from "../../process/barrier.ts";
+import type { Log } from "../../process/log.ts";
 import type { AgentHooks } from "../agent-part.ts";
 import { readMessage } from "../connection/questions.ts";
 
 export interface CatchingUpNode {
   readonly client: Pick<ControlClient, "viewsBehind" | "hasUnsentRegistrations" | "flushRegistrations">;
   readonly clock: Clock;
+  readonly log?: Pick<Log, "info">;
   readonly parts: readonly Pick<AgentHooks, "pending">[];
   readonly isServing: () => boolean;
 }
@@ -28,6 +30,11 @@ interface Step {
 /** @throws CONTROL_PROTOCOL */
 export async function answerBarrier(json: string, node: CatchingUpNode): Promise<string> {
   const { waitMs } = readMessage(barrierQuestion, json);
+  return JSON.stringify({ pending: await catchUpWithin(waitMs, node) });
+}
+
+/** Returns what the node still waits for after `waitMs`, or undefined as soon as it has applied all that it knows. */
+export async function catchUpWithin(waitMs: number, node: CatchingUpNode): Promise<string | undefined> {
   const { clock } = node;
   const over = new AbortController();
   let reason: string | undefined;
@@ -51,10 +58,10 @@ export async function answerBarrier(json: string, node: CatchingUpNode): Promise
   const isDone = await waitAtMost(clock, waitMs, catchUp().catch(failed));
   over.abort();
   const [line = ""] = (reason ?? "its agent").split("\n");
-  return JSON.stringify(isDone ? {} : { pending: line.slice(0, barrierLimits.waitReasonCharsMax) });
+  return isDone ? undefined : line.slice(0, barrierLimits.waitReasonCharsMax);
 }
 
-function* stepsOf({ client, parts, isServing }: CatchingUpNode): Iterable<Step> {
+function* stepsOf({ client, clock, log, parts, isServing }: CatchingUpNode): Iterable<Step> {
   const until = (subject: string, isDone: () => boolean) => ({
     subject,
     pending: () => (isDone() ? undefined : subject),
@@ -66,6 +73,7 @@ function* stepsOf({ client, parts, isServing }: CatchingUpNode): Iterable<Step> 
     yield until("data from its server", () => !isBehind());
     for (const part of parts)
       if (part.pending) yield { subject: "a change of its kernel", pending: () => part.pending?.() };
+    yield { subject: "background work", pending: pendingWork(clock, log) };
   }
   yield {
     subject: "its server to store its registrations",

@@ -5,9 +5,9 @@ import { connectionPart } from "../connection/part.ts";
 export const barrierPart = agentPart({
   name: "barrier",
   needs: { connection: connectionPart },
-  open({ clock, parts }, { connection: { client } }) {
+  open({ clock, log, parts }, { connection: { client } }) {
     let isServing = false;
-    const node = { client, clock, parts: parts.hooks, isServing: () => isServing };
+    const node = { client, clock, log, parts: parts.hooks, isServing: () => isServing };
     return {
       serve() {
         isServing = true;

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Runner } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient } from "../../../control/index.ts";
@@ -8,6 +9,7 @@ import { service, TestFabric, type TestServer } from "../../../test/control/fabr
 import type { AgentHooks } from "../../agent/agent-part.ts";
 import { answerBarrier } from "../../agent/barrier/catch-up.ts";
 import { answerByKind } from "../../agent/connection/questions.ts";
+import { pendingWork } from "../../process/barrier.ts";
 import { AgentQuestions } from "../addresses/agent-questions.ts";
 import type { ServerHooks } from "../server-part.ts";
 import { Barrier, type BarrierOptions } from "./barrier.ts";
@@ -47,7 +49,7 @@ async function server() {
   return { ...started, wait: barrierOf(started.registry, started.server) };
 }
 
-async function agent(name: string, servers: readonly TestServer[], part: AgentHooks = {}, isOlder = false) {
+async function agent(name: string, servers: readonly TestServer[], part: AgentHooks = {}) {
   const services: ServiceRecord[] = [];
   const changes = new Listeners();
   const barrier = (json: string) =>
@@ -56,7 +58,7 @@ async function agent(name: string, servers: readonly TestServer[], part: AgentHo
     servers.map(({ address }) => address),
     {
       node: fabric.identity(name),
-      onQuestion: (json) => answerByKind(isOlder ? [] : [{ answers: { barrier } }], json),
+      onQuestion: (json) => answerByKind([{ answers: { barrier } }], json),
       registrations: {
         registrations: () => ({ services, checks: [] }),
         onChange: (listener) => changes.add(listener),
@@ -131,7 +133,7 @@ test("wait() names a node that lags with what it waits for, and ends when it has
   expect((await waiting).map(({ applied }) => applied)).toEqual(Array(10).fill(2));
 });
 
-test("wait() fails for a node that is too old, and only names one that is down", async () => {
+test("wait() only names a node that is down", async () => {
   const first = await server();
   await agent("new", [first]);
   await (await agent("gone", [first])).client.close({ goodbye: true });
@@ -140,8 +142,39 @@ test("wait() fails for a node that is too old, and only names one that is down",
     complete: false,
     lagging: expect.arrayContaining([{ node: "gone", waitsFor: "its agent, which is down" }]),
   });
-  await agent("old", [first], {}, true);
-  expect(await first.wait()).toMatchObject({ complete: false, applied: 1, lagging: [], tooOld: ["old"] });
+});
+
+test("wait() names a loop of an agent or a server until its requested pass has ended", async () => {
+  const first = await server();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  new Runner({ action: "count sheep", clock: fabric.clock, isPromised: true, pass: () => promise }).request();
+  const waitsFor = "background work: count sheep";
+  await expect.poll(async () => (await first.wait(500)).serversWaitFor).toBe(waitsFor);
+  await agent("one", [first]);
+  await expect.poll(async () => (await first.wait(1000)).lagging).toEqual([{ node: "one", waitsFor }]);
+  resolve();
+  expect(await first.wait()).toMatchObject({ complete: true, applied: 1 });
+});
+
+test("wait() ends beside a loop that hangs, one that keeps failing and one that is never idle", async () => {
+  const log = { info: vi.fn() };
+  const { clock } = fabric;
+  const first = await server();
+  await agent("one", [first]);
+  const busy = () => clock.sleep(5).then(() => loops[2]?.request());
+  const loops: Runner[] = [
+    () => new Promise(() => {}),
+    () => Promise.reject(new FabricError("STORE_UNAVAILABLE", "broken")),
+    busy,
+  ].map((pass, at) => new Runner({ action: `loop ${at}`, clock, retryMs: 5, pass }));
+  for (const loop of loops) loop.request();
+  try {
+    expect(await first.wait()).toMatchObject({ complete: true, applied: 1 });
+    pendingWork(clock, log)();
+    expect(log.info).toHaveBeenCalledWith({ action: "loop 0" }, expect.stringContaining("slow"));
+  } finally {
+    for (const loop of loops) loop.stop();
+  }
 });
 
 test("wait() follows a node to another server", async () => {

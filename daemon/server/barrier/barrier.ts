@@ -1,7 +1,7 @@
 /**
  * `heddle wait` on the server that gets the request (docs/internals/decisions/control.md#barrier). In one round, every living
  * node applies the store's present content, and stores what it publishes in reaction. Between rounds, the servers give
- * out the addresses that services lack.
+ * out the addresses that services lack, and their loops end the passes that are due.
  *
  * The number of rounds is fixed, because a busy fabric has no moment without a change. The longest chain needs three: a
  * node learns of a network or a peer and claims a block for its own address; it publishes that address as the member of
@@ -16,7 +16,8 @@ import { Shares } from "../../../base/queue/index.ts";
 import { MachineView } from "../../../base/tenancy/index.ts";
 import { lacksAddress, type RegistryReads } from "../../../registry/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
-import { barrierLimits, pollUntil } from "../../process/barrier.ts";
+import { barrierLimits, pendingWork, pollUntil } from "../../process/barrier.ts";
+import type { Log } from "../../process/log.ts";
 import type { ServerHooks } from "../server-part.ts";
 import { OtherServers } from "./other-servers.ts";
 import { type NodeProgress, notConnected, OwnAgents, type Progress } from "./own-agents.ts";
@@ -31,6 +32,7 @@ export interface BarrierOptions {
   readonly store: Store | undefined;
   readonly registry: RegistryReads;
   readonly clock: Clock;
+  readonly log?: Pick<Log, "info">;
   readonly parts: readonly ServerHooks[];
   /** Aborts when the server stops. */
   readonly ending: AbortSignal;
@@ -64,8 +66,8 @@ export class Barrier {
   }
 
   get #others(): OtherServers | undefined {
-    const { store, clock } = this.#options;
-    this.#otherServers ??= store && new OtherServers(store, clock);
+    const { store, clock, log } = this.#options;
+    this.#otherServers ??= store && new OtherServers(store, clock, log);
     return this.#otherServers;
   }
 
@@ -143,17 +145,19 @@ export class Barrier {
   }
 
   async #serversReacted(waiting: Waiting): Promise<boolean> {
-    const { registry, clock, parts } = this.#options;
+    const { registry, clock, log } = this.#options;
     if (!(await this.#withStore(waiting, () => registry.barrier()))) return false;
     let lacking: string[] = [];
     for (const [index, name] of [...registry.serviceNames().keys()].entries()) {
       if (!waiting.view?.hidesName(name) && lacksAddress(registry, name)) lacking.push(name);
       if (index % servicesPerTurn === servicesPerTurn - 1) await nextTurn();
     }
+    let work: (() => string | undefined) | undefined;
     return pollUntil(clock, waiting.signal, () => {
       lacking = lacking.filter((name) => lacksAddress(registry, name));
-      waiting.servers =
-        lacking.length > 0 ? "the address of a service" : parts.flatMap((part) => part.pending?.() ?? [])[0];
+      // A new address gives work to the loops.
+      if (lacking.length === 0) work ??= pendingWork(clock, log);
+      waiting.servers = work ? work() : "the address of a service";
       return waiting.servers === undefined;
     });
   }
@@ -176,9 +180,6 @@ export class Barrier {
 
   #states({ nodes, includesDown, view }: Waiting): readonly NodeState[] {
     const { registry } = this.#options;
-    // An earlier release ignores the round, so its agents look the same as those without a session.
-    const isMixed = new Set(registry.servers().map(({ version }) => version)).size > 1;
-    const unreported = isMixed ? `${notConnected} that is new enough to ask it` : notConnected;
     return registry.nodes().flatMap(({ name: node, fabric }): NodeState[] => {
       if (!fabric || view?.hidesOwner(fabric.tenant)) return [];
       const progress = nodes.get(node.toLowerCase());
@@ -188,7 +189,7 @@ export class Barrier {
             ? { node, kind: "pending", reason: "its agent, which is down" }
             : { node, kind: "down" },
         ];
-      return [{ node, ...(progress ?? { kind: "pending", reason: unreported }) }];
+      return [{ node, ...(progress ?? { kind: "pending", reason: notConnected }) }];
     });
   }
 
@@ -197,16 +198,15 @@ export class Barrier {
     const states = this.#states(waiting);
     const named = (kind: NodeState["kind"]) =>
       states.flatMap((each) => (each.kind === kind ? each.node : []));
-    const tooOld = named("older");
     // No node is to blame while it is the servers' turn.
     const lagging = isOver || servers !== undefined ? [] : states.filter(isLagging);
     return {
-      complete: isOver && tooOld.length === 0,
+      complete: isOver,
       waitedMs,
       applied: isOver ? named("applied").length : 0,
       lagging: lagging.map(({ node, reason }) => ({ node, waitsFor: reason })),
       down: named("down"),
-      tooOld,
+      tooOld: [],
       ...(servers !== undefined && { serversWaitFor: servers }),
     };
   }

@@ -3,13 +3,15 @@
  * `questions/asked/barrier-<id>`, and the revision of that write is the round's. Every other server reports on its agents
  * in batches, under `questions/answered/barrier-<id>/`. All keys have one lease, which ends with the round.
  *
- * Cost: a few writes per server and round, and one more per `barrierBatchMax` nodes. Earlier releases ignore the question.
+ * Cost: a few writes per server and round, and one more per `barrierBatchMax` nodes.
  */
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
-import type { Clock } from "../../../base/clock/index.ts";
+import { type Clock, slowPassMs } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { eachPut, encodeRecord, follow, type Store, type StoreItem } from "../../../store/index.ts";
+import { pendingWork, pollUntil } from "../../process/barrier.ts";
+import type { Log } from "../../process/log.ts";
 import { readReport } from "../../process/status/shares.ts";
 import { answeredPrefix, askedPrefix } from "../addresses/agent-questions.ts";
 import type { OwnAgents, Progress } from "./own-agents.ts";
@@ -24,7 +26,7 @@ const progressShape = z.array(
   z.tuple([
     z.string(),
     z.union([
-      z.object({ kind: z.enum(["applied", "older"]) }),
+      z.object({ kind: z.literal("applied") }),
       z.object({ kind: z.literal("pending"), reason: z.string() }),
     ]),
   ]),
@@ -33,13 +35,15 @@ const progressShape = z.array(
 export class OtherServers {
   readonly #store: Store;
   readonly #clock: Clock;
+  readonly #log: Pick<Log, "info"> | undefined;
   readonly #id = randomUUID();
   /** The rounds of other servers in which this one takes part, by their key. */
   readonly #rounds = new Map<string, AbortController>();
 
-  constructor(store: Store, clock: Clock) {
+  constructor(store: Store, clock: Clock, log?: Pick<Log, "info">) {
     this.#store = store;
     this.#clock = clock;
+    this.#log = log;
   }
 
   /** Starts a round that lasts until the signal aborts, and returns its revision. @throws errors of the store */
@@ -80,8 +84,13 @@ export class OtherServers {
     const over = new AbortController();
     this.#rounds.set(key, over);
     const timer = this.#clock.setTimer(round.timeoutMs, () => over.abort());
+    const signal = AbortSignal.any([over.signal, ending]);
+    // The next round covers what the loops write. The wait is bounded, because this server can report only on nodes.
+    const work = pendingWork(this.#clock, this.#log);
+    const endMs = this.#clock.monotonicMs() + slowPassMs;
+    await pollUntil(this.#clock, signal, () => work() === undefined || this.#clock.monotonicMs() > endMs);
     let reports = 0;
-    await agents.follow(modRevision, AbortSignal.any([over.signal, ending]), async (progress) => {
+    await agents.follow(modRevision, signal, async (progress) => {
       const answer = `${answeredPrefix}${key.slice(askedPrefix.length)}/${this.#id}/${reports}`;
       const value = encodeRecord(progress);
       await this.#store.txn({ success: [{ op: "put", key: answer, value, lease }] });

@@ -12,7 +12,7 @@ import { barrierAnswer, barrierLimits, pollUntil } from "../../process/barrier.t
 import type { ServerHooks } from "../server-part.ts";
 
 export type NodeProgress =
-  | { readonly kind: "applied" | "older" }
+  | { readonly kind: "applied" }
   | { readonly kind: "pending"; readonly reason: string };
 
 /** By the node's name in lower case. */
@@ -101,14 +101,9 @@ export class OwnAgents {
         note(pending === undefined ? { kind: "applied" } : pendingFor(pending));
         if (pending === undefined) return true;
       } catch (error) {
-        const isUnreached = isFabricError(error, "CONTROL_NODE_UNREACHED");
-        if (isUnreached && error.details["reason"] === "absent") {
+        if (isFabricError(error, "CONTROL_NODE_UNREACHED") && error.details["reason"] === "absent") {
           note(pendingFor(notConnected));
           return false;
-        }
-        if (isUnreached || isFabricError(error, "CONTROL_PROTOCOL")) {
-          note({ kind: "older" });
-          return true;
         }
         note(pendingFor(`an answer of its agent: ${messageOf(error)}`));
       }

@@ -22,6 +22,7 @@ export const barrierPart = serverPart({
             },
             registry,
             clock,
+            log,
             parts: parts.hooks,
             ending: ending.signal,
           }),

@@ -55,7 +55,6 @@ export const publicAddressesPart = serverPart({
       const addresses = usedAddresses(book, address.ip);
       assertPublicRanges(desired, { networks: await pools.networks(), serviceRanges, addresses });
     }
-    let claims: ServiceClaims | undefined;
     return {
       value: book,
       setting: {
@@ -65,12 +64,11 @@ export const publicAddressesPart = serverPart({
         needsNoAgreement: () => registry.publicAddresses.ranges.length === 0,
         adopt: () => book.setRanges(desired ?? []),
       },
-      pending: () => (claims?.isBusy ? "the public address of a service" : undefined),
       serve() {
         const onFailure = (error: unknown) =>
           log.error({ error }, "give a service its public address; retrying");
-        claims = new ServiceClaims({ book, registry, clock, onFailure });
-        teardown.add("public addresses", () => claims?.close());
+        const claims = new ServiceClaims({ book, registry, clock, onFailure });
+        teardown.add("public addresses", () => claims.close());
       },
     };
   },

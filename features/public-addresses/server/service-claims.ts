@@ -45,6 +45,7 @@ export class ServiceClaims {
       intervalMs: refusedRetryMs,
       retryMs,
       waitsForRetry: true,
+      isPromised: true,
       onFailure,
     });
     let { ranges } = registry.publicAddresses;
@@ -62,11 +63,6 @@ export class ServiceClaims {
     ];
     for (const name of registry.addressedServices()) this.#add(name);
     this.#addOwners(book.owners(serviceOwner("")));
-  }
-
-  /** True while the wish of a service is neither granted nor refused. */
-  get isBusy(): boolean {
-    return this.#runner.isRunning || this.#dirty.size > 0;
   }
 
   /** Resolves when no write is running. */

@@ -89,6 +89,7 @@ export type { Leave, LeftNode } from "./heddle/leave.ts";
 export { type Operation, operation } from "./heddle/operation.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export type { ClusterBackend, ServerList } from "./heddle/servers.ts";
+export type { SettleResult } from "./heddle/settle.ts";
 export {
   type CheckShape,
   type FabricNode,

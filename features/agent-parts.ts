@@ -131,6 +131,6 @@ export const agentParts: readonly AgentPart[] = [
   configurationPart,
   certificateFilesPart,
   consulMovePart,
-  httpPart,
   barrierPart,
+  httpPart,
 ];

@@ -358,6 +358,7 @@ test("only the routes that describe the responding process, diagnose outages or 
     "heddle/server/leave",
     "heddle/server/move",
     "heddle/servers",
+    "heddle/settle",
     "heddle/status",
     "heddle/status/fabric",
     "heddle/trace",

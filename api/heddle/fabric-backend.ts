@@ -192,6 +192,8 @@ export interface LocalBackend {
   trace?(request: TraceRequest, caller: { readonly mayProbeHosts: boolean }): Promise<Trace>;
   /** Collects the flows of all nodes. @throws CONTROL_LIMIT, IPAM_NODE_NOT_FOUND */
   flows?(request: FlowsRequest): Promise<Flows>;
+  /** Returns undefined when the process has applied all changes that it knows of, or after `waitMs` what it still waits for. */
+  settle?(waitMs: number): Promise<string | undefined>;
 }
 
 export interface ProcessStatus {

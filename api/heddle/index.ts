@@ -26,6 +26,7 @@ import { recoveryOperations } from "./recovery.ts";
 import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
 import { serverOperations } from "./servers.ts";
+import { settleOperation } from "./settle.ts";
 import { traceOperation } from "./trace.ts";
 import { trustOperations } from "./trust.ts";
 import { waitOperation } from "./wait.ts";
@@ -45,6 +46,7 @@ export const onEveryProcess: readonly ((local: LocalBackend | undefined) => read
   (local) => [explainOperation(local)],
   (local) => [traceOperation(local)],
   (local) => [flowsOperation(local)],
+  (local) => [settleOperation(local)],
 ];
 
 export const onServer: readonly ((parts: OperationParts) => readonly Operation[])[] = [

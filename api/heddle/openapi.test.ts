@@ -63,6 +63,7 @@ async function start() {
     leases: async () => [],
     purgePlan: async () => ["ip link del heddle0"],
     trace: async () => trace,
+    settle: async () => "a server",
     status: async () => ({
       mode: "up",
       version: "0",
@@ -150,6 +151,7 @@ describe("responses", () => {
     ["GET", "/v1/heddle/status", "", 200, undefined],
     ["GET", "/v1/heddle/leases", "", 200, undefined],
     ["GET", "/v1/heddle/purge-plan", "", 200, undefined],
+    ["GET", "/v1/heddle/settle", "", 200, undefined],
     ["POST", "/v1/heddle/trace", "", 200, { from: "web", to: "192.0.2.1", port: 80 }],
     ["POST", "/v1/heddle/trace", "", 400, { from: "web", to: "192.0.2.1", port: 0 }],
     ["GET", "/v1/heddle/openapi.json", "", 200, undefined],

@@ -18,6 +18,7 @@ import {
   runsEtcd,
 } from "../../daemon/index.ts";
 import { missingCapabilities } from "../../kernel/index.ts";
+import { confirmedReading, hasSettled, settleTimeoutMs } from "../confirmed-reading.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
 import { checkRoot } from "../privileges.ts";
@@ -67,7 +68,33 @@ export async function doctor(options: DoctorOptions): Promise<void> {
 }
 
 /** @throws CLI_PERMISSION, KERNEL_PERMISSION */
-export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): Promise<Findings> {
+export function examine(options: DoctorOptions): Promise<Findings> {
+  let first: Findings | undefined;
+  return confirmedReading({
+    async read() {
+      // Only the first reading applies fixes.
+      if (first) return { ...(await examineOnce({ ...options, fix: false })), fixed: first.fixed };
+      first = await examineOnce(options);
+      return first;
+    },
+    problemsOf: ({ obstacles, degraded }) => [
+      ...obstacles.map(({ check }) => check),
+      ...degraded.filter(({ state }) => state !== "starting").map(({ name }) => name),
+    ],
+    settle: async ({ obstacles }) =>
+      obstacles.every(({ check }) => check !== "process") && settle(options.runDir),
+  });
+}
+
+/** Returns false without a process, because nothing is then about to change the host. */
+async function settle(runDir: string): Promise<boolean> {
+  const clients = runningProcesses(runDir).map(({ role }) =>
+    clientOf(runDir, role === "server" ? "server" : "agent", { timeoutMs: settleTimeoutMs }),
+  );
+  return clients.length > 0 && (await Promise.all(clients.map(hasSettled))).every(Boolean);
+}
+
+async function examineOnce({ runDir, dataDir, fix = false }: DoctorOptions): Promise<Findings> {
   if (fix) checkRoot("apply fixes to this host", "`heddle doctor` checks a part of the host");
   const processes = runningProcesses(runDir);
   const ofAgent = processes.find(({ role }) => role !== "server");
@@ -138,10 +165,7 @@ function problemsOf(row: ComponentStatus): readonly Problem[] {
   const problems = problemsOfRow(row);
   if (row.state === "failed")
     return problems.map((problem) => ({ ...problem, summary: `${row.name} has failed: ${problem.summary}` }));
-  // A process of an earlier release marks the row instead of its problems.
-  return problems.filter(({ code }) =>
-    code === "unclassified" ? row.details?.["findings"] : traitsOf(code).isForDoctor,
-  );
+  return problems.filter(({ code }) => traitsOf(code).isForDoctor);
 }
 
 async function askAgent(runDir: string, running: RunningProcess): Promise<Reported> {
@@ -164,7 +188,7 @@ async function askServer(runDir: string, running: RunningProcess): Promise<Repor
   try {
     const rows = await askProcess(running, () => rowsOf(runDir, "server"));
     const { port, address } = rows.find(({ name }) => name === "control")?.details ?? {};
-    if (port === undefined) return { rows, ...unknown("the server runs an earlier release; restart it") };
+    if (port === undefined) return { rows, ...unknown("the server does not report it") };
     return {
       rows,
       ...(typeof port === "number" && { facts: { controlPort: port, isControlDualStack: address === "::" } }),
@@ -175,9 +199,13 @@ async function askServer(runDir: string, running: RunningProcess): Promise<Repor
   }
 }
 
-/** Names the socket, because Consul's environment variables may lead to another host. */
 async function rowsOf(runDir: string, role: "agent" | "server"): Promise<readonly ComponentStatus[]> {
-  return (await connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}` }).status()).components;
+  return (await clientOf(runDir, role).status()).components;
+}
+
+/** Names the socket, because Consul's environment variables may lead to another host. */
+function clientOf(runDir: string, role: "agent" | "server", limits: { readonly timeoutMs?: number } = {}) {
+  return connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}`, ...limits });
 }
 
 export function findingsText({ obstacles, unknown, fixed, degraded, notes }: Findings): string {

@@ -6,6 +6,7 @@ import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { descriptorShortageIn, type RunningProcess, runningProcesses } from "../../daemon/index.ts";
+import { confirmedReading, hasSettled, settleTimeoutMs } from "../confirmed-reading.ts";
 import { connect, isLocal } from "../connection.ts";
 import { reportError } from "../exit.ts";
 import { explained, type MemberFlags } from "../local-member.ts";
@@ -49,7 +50,15 @@ function processIn(runDir: string): RunningProcess | undefined {
 async function ask(options: StatusOptions): Promise<ProcessStatus | undefined> {
   try {
     const asked = isLocal(options) ? processIn(options.runDir) : undefined;
-    return await askProcess(asked, () => connect(options).status());
+    const read = () => askProcess(asked, () => connect(options).status());
+    // Probes repeat `--ready` by themselves, and have short timeouts.
+    if (options.ready) return await read();
+    return await confirmedReading({
+      read,
+      problemsOf: ({ components }) =>
+        components.filter(({ state }) => state === "degraded" || state === "failed").map(({ name }) => name),
+      settle: () => hasSettled(connect({ ...options, timeoutMs: settleTimeoutMs })),
+    });
   } catch (failure) {
     const isClosed = options.http === undefined && isFabricError(failure, "API_UNREACHABLE");
     const error = (isClosed && descriptorShortageIn(options.runDir)) || (await explained(failure, options));
@@ -70,10 +79,7 @@ export function notReady(components: readonly ComponentStatus[]): ComponentStatu
 /** Problems in the format of `heddle doctor`; empty for a server without an agent. */
 function problemsText({ components }: ProcessStatus, columns: Columns): string {
   const host = components.find(({ name }) => name === "host");
-  // A process of an earlier release has only `obstacles`.
-  const earlier = (host?.details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
-  const found = host?.problems ?? earlier.map(({ summary, cure: fix }) => ({ summary, fix }));
-  return found
+  return (host?.problems ?? [])
     .map(({ summary, fix }) => `${summaryText("", summary, "  ", columns)}\n  fix   ${fix}\n\n`)
     .join("");
 }

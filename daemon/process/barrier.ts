@@ -44,6 +44,19 @@ export function pendingWork(clock: Clock, log?: Pick<Log, "info">): () => string
   };
 }
 
+/** Waits up to `waitMs` for the `pendingWork`, and returns what is left of it. */
+export async function workAfter(
+  clock: Clock,
+  waitMs: number,
+  signal: AbortSignal,
+  log?: Pick<Log, "info">,
+): Promise<string | undefined> {
+  const work = pendingWork(clock, log);
+  const endMs = clock.monotonicMs() + waitMs;
+  await pollUntil(clock, signal, () => work() === undefined || clock.monotonicMs() >= endMs);
+  return work();
+}
+
 /**
  * Calls `isDone` until it returns true, and returns false if the signal aborts first. The pauses grow with the time
  * waited, so they add a tenth to it at most.

@@ -165,6 +165,7 @@ const rows = `
 /v1/heddle/policies/* | DELETE | operator:write | - | no no yes yes
 /v1/heddle/policy-removals | POST | operator:write | - | no no yes yes
 /v1/heddle/purge-plan | GET | agent:read | - | no no yes no
+/v1/heddle/settle | GET | agent:read | - | no no yes no
 /v1/heddle/recovery | GET | operator:read | - | no no yes no
 /v1/heddle/recovery | POST DELETE | operator:write | - | no no yes no
 /v1/heddle/relays | GET | operator:read | - | no no yes no

@@ -1,4 +1,4 @@
-/** The part that answers `heddle wait`. It stands after all parts that change the kernel or answer DNS. */
+/** The part that answers `heddle wait`, and settles the node for a diagnosis. It stands after all parts that change the kernel or answer DNS. */
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 
@@ -13,6 +13,11 @@ export const barrierPart = agentPart({
         isServing = true;
       },
       answers: { barrier: async (json) => (await import("./catch-up.ts")).answerBarrier(json, node) },
+      localApi: {
+        // Without a server, the node cannot tell what it lacks, and a wait would only delay the diagnosis.
+        settle: async (waitMs) =>
+          client.state.connected ? (await import("./catch-up.ts")).catchUpWithin(waitMs, node) : "a server",
+      },
     };
   },
 });

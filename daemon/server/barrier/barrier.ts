@@ -16,7 +16,7 @@ import { Shares } from "../../../base/queue/index.ts";
 import { MachineView } from "../../../base/tenancy/index.ts";
 import { lacksAddress, type RegistryReads } from "../../../registry/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
-import { barrierLimits, pendingWork, pollUntil } from "../../process/barrier.ts";
+import { barrierLimits, pendingWork, pollUntil, workAfter } from "../../process/barrier.ts";
 import type { Log } from "../../process/log.ts";
 import type { ServerHooks } from "../server-part.ts";
 import { OtherServers } from "./other-servers.ts";
@@ -106,6 +106,12 @@ export class Barrier {
       timer.cancel();
       late.abort();
     }
+  }
+
+  /** Waits only for this server's loops. Returns the one that is still due after `waitMs`. */
+  settle(waitMs: number): Promise<string | undefined> {
+    const { clock, log, ending } = this.#options;
+    return workAfter(clock, waitMs, ending, log);
   }
 
   async #run(waiting: Waiting): Promise<boolean> {

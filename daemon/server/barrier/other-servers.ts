@@ -10,7 +10,7 @@ import * as z from "zod";
 import { type Clock, slowPassMs } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { eachPut, encodeRecord, follow, type Store, type StoreItem } from "../../../store/index.ts";
-import { pendingWork, pollUntil } from "../../process/barrier.ts";
+import { workAfter } from "../../process/barrier.ts";
 import type { Log } from "../../process/log.ts";
 import { readReport } from "../../process/status/shares.ts";
 import { answeredPrefix, askedPrefix } from "../addresses/agent-questions.ts";
@@ -86,9 +86,7 @@ export class OtherServers {
     const timer = this.#clock.setTimer(round.timeoutMs, () => over.abort());
     const signal = AbortSignal.any([over.signal, ending]);
     // The next round covers what the loops write. The wait is bounded, because this server can report only on nodes.
-    const work = pendingWork(this.#clock, this.#log);
-    const endMs = this.#clock.monotonicMs() + slowPassMs;
-    await pollUntil(this.#clock, signal, () => work() === undefined || this.#clock.monotonicMs() > endMs);
+    await workAfter(this.#clock, slowPassMs, signal, this.#log);
     let reports = 0;
     await agents.follow(modRevision, signal, async (progress) => {
       const answer = `${answeredPrefix}${key.slice(askedPrefix.length)}/${this.#id}/${reports}`;

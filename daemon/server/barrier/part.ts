@@ -34,6 +34,7 @@ export const barrierPart = serverPart({
         .catch((error: unknown) => log.warn({ error }, "take part in `heddle wait`"));
     });
     const backend: BarrierBackend = { wait: async (request) => (await load()).wait(request) };
-    return { backends: { barrier: backend } };
+    const settle = async (waitMs: number) => (await load()).settle(waitMs);
+    return { backends: { barrier: backend }, localApi: { settle } };
   },
 });

@@ -1,7 +1,9 @@
 /** Configuration of all tests. `test/run.ts` selects the tiers, and `npm run check` runs the project `rules`. */
+
 import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { deadlineMs } from "./test/deadline.ts";
 import { longBesideShort, spreadAmong } from "./test/file-order.ts";
 import { type PlannedFile, plannedFiles } from "./test/plan.ts";
 import { filesLeftOut } from "./test/prerequisites.ts";
@@ -16,9 +18,8 @@ const runnable = planned.filter((file) => selected.includes(file.tier) && filesL
 /** `vi.mock` needs Vite's module runner. */
 const withVite = { experimental: { viteModuleRunner: true } };
 
-const pollTimeoutMs = 120_000;
 /** Most polls of a system test start a program, which takes its CPU time from the awaited change. */
-const slowPolls = { expect: { poll: { timeout: pollTimeoutMs, interval: 200 } } };
+const slowPolls = { expect: { poll: { timeout: deadlineMs, interval: 200 } } };
 
 function projectOf(file: PlannedFile): string {
   if (file.isRule) return "rules";
@@ -92,7 +93,7 @@ export default defineConfig({
     sequence: { sequencer: Sequencer },
     testTimeout: 300_000,
     hookTimeout: 300_000,
-    expect: { poll: { timeout: pollTimeoutMs } },
+    expect: { poll: { timeout: deadlineMs } },
     // A system test uses about half a core, so four workers fill two cores.
     maxWorkers: 4,
   },

@@ -1,9 +1,5 @@
-/**
- * Runs before each test file: property tests draw the same cases in every run, so that a commit passes or fails by its
- * own content. `PROPERTY_SEED` selects other cases, or repeats a failure with the seed that it printed.
- */
+/** Runs before each test file, and gives its property tests the seed of the run. */
 import fc from "fast-check";
+import { seed } from "./seed.ts";
 
-const text = process.env["PROPERTY_SEED"] ?? "1";
-if (!/^-?\d+$/.test(text)) throw new Error(`read PROPERTY_SEED: "${text}" is not a seed; give an integer`);
-fc.configureGlobal({ seed: Number(text) });
+fc.configureGlobal({ seed });

@@ -83,9 +83,7 @@ async function fill(
 async function probesPass(source: string): Promise<void> {
   const rule = `iifname hdprobe ip saddr ${source} limit rate 1/second burst 1 packets counter`;
   n1.run(["nft", `table inet site { chain c { type filter hook forward priority -130; ${rule}; }; }`]);
-  await expect
-    .poll(() => n1.run(["nft", "list table inet site"]), { timeout: 30_000 })
-    .toMatch(/packets [3-9]/);
+  await expect.poll(() => n1.run(["nft", "list table inet site"])).toMatch(/packets [3-9]/);
   n1.run(["nft", "delete table inet site"]);
 }
 
@@ -126,7 +124,7 @@ afterAll(() => cluster?.dispose());
 
 test("a node with room has no rule, and every connection works", async () => {
   expect(listed()).toBe("");
-  await expect.poll(() => connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
+  expect(await connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
   expect(await connects(outsider, [n1.address], 8001)).toEqual([true]);
   const script = `const c = net.connect(80, "${ipv4(crawlWeb)}"); c.pipe(process.stdout); setInterval(() => c.write("x"), 50)`;
   stream = crawler.container.start([process.execPath, "-e", script]);
@@ -193,7 +191,7 @@ test("the fix ends the refusal, and the table goes", async () => {
   expect(problems()[0]?.fix).toMatch(`stop the container at ${ipv4(crawler)} `);
   await crawler.container.stopProcesses();
   await crawler.remove();
-  await expect.poll(problems, { timeout: 90_000 }).toEqual([]);
+  await expect.poll(problems).toEqual([]);
   expect(listed()).toBe("");
   expect(await connects(remoteCrawler.container, crawlWeb.addresses)).toEqual([true, true]);
   await expect.poll(() => problemsOf("crawl")).toEqual([]);

@@ -1,6 +1,5 @@
 /** One address for all instances of a service, by packets: from containers and nodes, directly and through the tunnel. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { allApplied } from "../lab/barrier.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -72,13 +71,12 @@ function everywhere(): readonly (Member | Host)[] {
   return [near, remote, h1, far];
 }
 
-/** Waits until connections from everywhere reach exactly these instances. */
+/** After the barrier, connections from everywhere reach exactly these instances. */
 async function balances(to: string, names: readonly string[]): Promise<void> {
+  await cluster.settled();
+  // 60 random choices miss one of three instances once in 10¹⁰ times.
   for (const from of everywhere())
-    await waitFor(`connections to ${to} to reach ${names.join()}`, async () => {
-      expect([...new Set(await answers(from, to))].toSorted()).toEqual(names);
-      return true;
-    });
+    expect([...new Set(await answers(from, to, 60))].toSorted()).toEqual(names);
 }
 
 /** Lines `TIME ANSWER` of a client that runs until it is killed. */
@@ -186,16 +184,13 @@ describe("a sticky service", () => {
     const clients = [near, remote, one, two, three];
     const chosen = () =>
       Promise.all(clients.map(async (client) => [...new Set(await answers(client, cart, 10))]));
-    const before = await waitFor("one instance per client", async () => {
-      const all = await chosen();
-      return all.every((names) => names.length === 1 && names[0] !== "ECONNREFUSED") ? all : undefined;
-    });
+    const before = await chosen();
+    expect(before).toEqual(clients.map(() => [expect.toBeOneOf(["one", "two", "three"])]));
     const lost = before[0]?.[0] ?? "";
     await turn("fail", { one: h1, two: h2, three: far }[lost] ?? h1, `cart-${lost}`);
-    const after = await waitFor("no client to reach the lost instance", async () => {
-      const all = await chosen();
-      return all.some((names) => names.includes(lost)) ? undefined : all;
-    });
+    await cluster.settled();
+    const after = await chosen();
+    expect(after.flat()).not.toContain(lost);
     for (const [i, names] of before.entries()) if (names[0] !== lost) expect(after[i]).toEqual(names);
   });
 });
@@ -210,7 +205,7 @@ describe("a service name that two isolated networks use", () => {
 
   beforeAll(async () => {
     cluster.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/16", "fd91::/64");
-    await allApplied(h1);
+    await cluster.settled();
     const attach = async (host: Host): Promise<Member> => {
       const container = cluster.container(host);
       const plugin = { ...cluster.cni(host).list.plugins[0], type: "heddle", network: "other" };
@@ -287,7 +282,7 @@ describe("processes that are killed", () => {
     await cluster.fabric.server.killHard();
     await cluster.fabric.startServer();
     await cluster.connected();
-    await cluster.resolves("web.virtual.consul", [address]);
+    await cluster.resolvesAfterBarrier("web.virtual.consul", [address]);
     await balances(address, ["one", "three", "two"]);
     expect(linesOf(stream).filter(({ answer }) => !["one", "two", "three"].includes(answer))).toEqual([]);
     await stream.killHard();

@@ -2,8 +2,10 @@
  * The barrier of `heddle wait` for tests: after it, a test asserts the effect of its changes once instead of polling for it.
  * It sends the command's request without starting the command, and retries after the same errors (cli/commands/wait.ts).
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { BarrierResult } from "../../api/index.ts";
+import { deadlineMs } from "../deadline.ts";
 import type { Host } from "./host.ts";
 import { apiCommand } from "./local-api.ts";
 
@@ -14,8 +16,8 @@ const retryMs = 250;
 const temporaryError = /"code":\s*"(CONTROL_UNAVAILABLE|CONTROL_CLOSED|STORE_UNAVAILABLE)"/;
 
 /** Resolves when every living node has all earlier changes in its kernel and DNS. @throws with the nodes that lag */
-export async function allApplied(host: Host, timeoutSeconds = 60): Promise<BarrierResult> {
-  const endMs = performance.now() + timeoutSeconds * 1000;
+export async function allApplied(host: Host, waitMs = deadlineMs): Promise<BarrierResult> {
+  const endMs = performance.now() + waitMs;
   const leftMs = () => Math.max(1, Math.round(endMs - performance.now()));
   for (;;) {
     const timeoutMs = leftMs() + responseMarginMs;

@@ -3,9 +3,11 @@
  * each the previous result; DEL runs them in reverse with the ADD result. Also supports CHECK, STATUS and GC.
  * Plugin output is validated, so every test that attaches a container also checks conformance.
  */
+
 import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { deadlineMs } from "../deadline.ts";
 import { type CniResult, checkError, checkResult, checkVersions } from "./cni-result.ts";
 
 export interface CniRuntimeOptions {
@@ -130,7 +132,7 @@ export class CniRuntime {
 
   /** Runs one plugin with arbitrary variables and input, and returns the outcome. */
   run(type: string, variables: Readonly<Record<string, string>>, stdin: string): Promise<PluginRun> {
-    const { binDirs, enter = [], timeoutMs = 60_000 } = this.#options;
+    const { binDirs, enter = [], timeoutMs = deadlineMs } = this.#options;
     const path = binDirs.map((directory) => join(directory, type)).find((file) => existsSync(file));
     if (!path) throw new Error(`no plugin ${type} in ${binDirs.join(":")}`);
     const command = [...enter, path];

@@ -2,9 +2,11 @@
  * Runs programs for tests, to completion (`run`) or in the background (`start`). Keeps a bounded amount of
  * output. A Heddle process in the background is also judged by health/process-health.ts.
  */
+
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { messageOf } from "../../base/errors/index.ts";
+import { deadlineMs } from "../deadline.ts";
 import { freeze } from "./freeze.ts";
 import { findLeak } from "./health/descriptors.ts";
 import { Health, ProcessJudge, witnessPath } from "./health/process-health.ts";
@@ -12,8 +14,6 @@ import { heddleCommand } from "./heddle.ts";
 import { OutputFile } from "./output-file.ts";
 
 // Both are generous for busy machines; neither is a limit under test.
-const programMs = 60_000;
-const waitMaxMs = 60_000;
 /** The output of a program that runs to its end is its result, which must be whole. */
 const resultBytesMax = 64 * 1024 * 1024;
 
@@ -35,7 +35,7 @@ export function tryRun(command: readonly string[], options: RunOptions = {}): Fi
   const result = spawnSync(program, args, {
     encoding: "utf8",
     input: options.input ?? "",
-    timeout: options.timeoutMs ?? programMs,
+    timeout: options.timeoutMs ?? deadlineMs,
     killSignal: "SIGKILL",
     maxBuffer: resultBytesMax,
     env: { ...process.env, ...options.env },
@@ -55,7 +55,7 @@ export function run(command: readonly string[], options: RunOptions = {}): strin
 /** Runs a program to its end without blocking this process. */
 export async function runAsync(command: readonly string[], options: RunOptions = {}): Promise<Finished> {
   const background = new Background(command, options.env ?? {}, resultBytesMax);
-  const timer = setTimeout(() => background.kill("SIGKILL"), options.timeoutMs ?? programMs);
+  const timer = setTimeout(() => background.kill("SIGKILL"), options.timeoutMs ?? deadlineMs);
   const status = await background.ended;
   clearTimeout(timer);
   return { status, stdout: background.stdout, stderr: background.stderr };
@@ -196,7 +196,7 @@ const pausePerProbe = 3;
 export async function waitFor<T>(
   what: string,
   probe: () => Promise<T | undefined> | T | undefined,
-  timeoutMs = waitMaxMs,
+  timeoutMs = deadlineMs,
 ): Promise<T> {
   const beganMs = performance.now();
   const endMs = beganMs + timeoutMs;

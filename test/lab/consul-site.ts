@@ -169,7 +169,6 @@ export class ConsulSite {
       await waitFor(
         `three voters on ${host.name}`,
         () => askApi<ServerList>(host, "servers").lossesSurvived === 1,
-        120_000,
       );
   }
 

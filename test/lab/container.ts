@@ -1,5 +1,7 @@
 /** A container as its network sees it: a namespace with loopback up and busybox's programs inside. */
+
 import { existsSync } from "node:fs";
+import { deadlineMs } from "../deadline.ts";
 import { Background, type Finished, run, runAsync, tryRun } from "./command.ts";
 
 export class Container {
@@ -28,7 +30,7 @@ export class Container {
     return tryRun(["nsenter", `--net=${this.netns}`, ...command]);
   }
 
-  runAsync(command: readonly string[], timeoutMs = 60_000): Promise<Finished> {
+  runAsync(command: readonly string[], timeoutMs = deadlineMs): Promise<Finished> {
     return runAsync(["nsenter", `--net=${this.netns}`, ...command], { timeoutMs });
   }
 

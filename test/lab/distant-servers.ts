@@ -58,7 +58,7 @@ export class DistantServers extends GrownFabric {
   /** Returns the error with which a start ends. */
   async refusal(host: Host, ...options: readonly string[]): Promise<string> {
     const process = this.launch(host, ...options);
-    await waitFor(`${host.name} to be refused`, () => !process.running || process.stdout !== "", 90_000);
+    await waitFor(`${host.name} to be refused`, () => !process.running || process.stdout !== "");
     if (process.running) throw new Error(`${host.name} has started`);
     return process.stderr;
   }

@@ -171,7 +171,7 @@ export async function reaches(
   port = webPort,
 ): Promise<void> {
   for (const address of addresses)
-    await waitFor(`an answer of ${address}`, () => answers(from, address, port), 90_000);
+    await waitFor(`an answer of ${address}`, () => answers(from, address, port));
 }
 
 /** Returns those of the addresses that answer. */

@@ -49,7 +49,7 @@ export async function startPostgres(host: Host, admitted: readonly string[]): Pr
     printf 'host all all %s/32 trust\\n' ${admitted.join(" ")} >data/pg_hba.conf
     exec ${bin}/postgres -D data ${settings}`;
   const server = host.start([...asPostgres(home), "sh", "-ec", script]);
-  await waitFor("PostgreSQL", () => server.stderr.includes("ready to accept connections"), 120_000);
+  await waitFor("PostgreSQL", () => server.stderr.includes("ready to accept connections"));
 }
 
 /** Copies psql and its libraries into a folder, and returns its command line for a container that has the folder at `/psql`. */

@@ -149,7 +149,6 @@ export class ProductionFabric extends LabFabric {
         () =>
           askApi<ServerList>(host, "servers").lossesSurvived === 1 &&
           hasRecordedVoters(componentsOf(host), 3),
-        120_000,
       );
   }
 

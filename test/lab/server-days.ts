@@ -4,6 +4,7 @@
  * container pings another across the two nodes, and one node looks up a service of the other, which holds a lock. Clients
  * on both nodes contend for keys and locks, and their histories are judged at the end.
  */
+
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect } from "vitest";
@@ -12,6 +13,7 @@ import { Keys, Tally } from "../chaos/lab/keys.ts";
 import { Locks } from "../chaos/lab/locks.ts";
 import { keyVerdicts, lockVerdict } from "../chaos/lab/verdicts.ts";
 import { seeded } from "../fuzz/mutate.ts";
+import { seed } from "../seed.ts";
 import { CniRuntime } from "./cni-runtime.ts";
 import { type Background, type Finished, ready, waitFor } from "./command.ts";
 import { GrownFabric, hasRecordedVoters } from "./grown-fabric.ts";
@@ -290,8 +292,8 @@ class Histories {
     this.#nodes = nodes;
     const agents = nodes.map(pacedAgentOf);
     const clients = agents.flatMap((agent, at) => [
-      this.#keys.client(agent, seeded(at + 1)),
-      this.#locks.client(agent, seeded(at + 11)),
+      this.#keys.client(agent, seeded(seed + at)),
+      this.#locks.client(agent, seeded(seed + at + 10)),
     ]);
     this.#clients = Promise.all(clients);
   }

@@ -61,19 +61,15 @@ export class TenantJobs {
     await server.run(["setup", "consul", "-y", "-jwks-url", keys], { CONSUL_HTTP_TOKEN: fabric.adminToken });
     await waitFor("Nomad's client", () => server.get<{ Status: string }[]>("nodes")[0]?.Status === "ready");
     // The first run of a check comes at a random time of its interval, and callers compare the catalog from here on.
-    await waitFor(
-      "Nomad's own checks",
-      async () => {
-        const { body } = await cluster.http(host, "GET", "/v1/health/state/any");
-        const checks = JSON.parse(body) as { ServiceName: string; Status: string }[];
-        const passing = checks.filter(
-          ({ ServiceName, Status }) => /^nomad/.test(ServiceName) && Status === "passing",
-        );
-        // Three of the server, and one of the client.
-        return passing.length === 4;
-      },
-      60_000,
-    );
+    await waitFor("Nomad's own checks", async () => {
+      const { body } = await cluster.http(host, "GET", "/v1/health/state/any");
+      const checks = JSON.parse(body) as { ServiceName: string; Status: string }[];
+      const passing = checks.filter(
+        ({ ServiceName, Status }) => /^nomad/.test(ServiceName) && Status === "passing",
+      );
+      // Three of the server, and one of the client.
+      return passing.length === 4;
+    });
     return new TenantJobs(cluster, server);
   }
 

@@ -4,6 +4,7 @@
  * `openProduction` of `production-fabric.ts` returns the same with three servers, TLS and ACLs.
  */
 
+import { deadlineMs } from "../deadline.ts";
 import { allApplied } from "./barrier.ts";
 import type { CniResult } from "./cni-result.ts";
 import { CniRuntime, type NetworkList, type PluginConf } from "./cni-runtime.ts";
@@ -80,6 +81,8 @@ export class TestCluster<F extends LabFabric = Fabric> {
       );
       askApi(first, "networks", { body: { name: network, pools, masquerade: true, policy: "isolated" } });
       for (const host of cluster.hosts) cluster.#install(host);
+      // Distant sites without `--wireguard-go` get no tunnel, and never settle.
+      if (!spec.lab) await cluster.settled();
       return cluster;
     } catch (error) {
       const logs = cluster.fabric.logs();
@@ -183,13 +186,17 @@ export class TestCluster<F extends LabFabric = Fabric> {
     return parseHttp(stdout);
   }
 
+  /** Waits until every living node has all earlier changes, such as a new container, in its kernel and DNS. Needs a server. */
+  async settled(): Promise<void> {
+    await allApplied(this.fabric.serverHost);
+  }
+
   /** Waits until the agents reach a restarted server. Each has its own random backoff, so one does not stand for all. */
   async connected(hosts: readonly Host[] = this.hosts): Promise<void> {
     for (const host of hosts)
       await waitFor(
         `${host.name} to be back at the server`,
         async () => (await this.http(host, "GET", "/v1/kv/?keys")).status < 500 || undefined,
-        60_000,
       );
   }
 
@@ -209,7 +216,7 @@ export class TestCluster<F extends LabFabric = Fabric> {
     name: string,
     addresses: readonly string[],
     hosts: readonly Host[] = this.hosts,
-    timeoutMs = 60_000,
+    timeoutMs = deadlineMs,
   ): Promise<void> {
     const expected = addresses.toSorted().join(" ");
     for (const host of hosts)

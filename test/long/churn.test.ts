@@ -3,6 +3,7 @@
  * ordinary nodes. Their agents die, and their disks fill up and are restored. Nobody runs a command meanwhile. `PROPERTY_SEED`
  * selects another order of the events.
  */
+
 import { join } from "node:path";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import type { FabricStatus } from "../../api/index.ts";
@@ -16,6 +17,7 @@ import { openProduction } from "../lab/production-fabric.ts";
 import { RentedMachines } from "../lab/rented-machines.ts";
 import { keepPinging, settleMs, talk } from "../lab/site-traffic.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { seed } from "../seed.ts";
 
 const leaseMs = 15_000;
 /** Eight blocks, of which the ordinary nodes keep two. */
@@ -71,7 +73,7 @@ test("machines come and go until the pool has been used twice over", { timeout: 
   const before = state();
   const stopPinging = await keepPinging(...clients);
 
-  const random = new Random(Number(process.env["PROPERTY_SEED"] ?? 1));
+  const random = new Random(seed);
   for (let step = 0; machines.arrivals < 2 * freeBlocks || machines.kinds.length < kinds.length; step++) {
     expect(step).toBeLessThan(stepsMax);
     await random.pick(machines.possibleEvents(random))();

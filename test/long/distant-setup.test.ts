@@ -12,7 +12,7 @@ import { DistantLab, sites } from "../lab/distant-lab.ts";
 import { type PackagedHost, PackagedHosts } from "../lab/packaged-hosts.ts";
 
 const settingsOf = (machine: PackagedHost): unknown => parse(machine.sh("cat /etc/heddle/heddle.yaml"));
-const slowly = { timeout: 90_000, interval: 1000 };
+const slowly = { interval: 1000 };
 const located = ({ host }: PackagedHost) => `--public-address ${host.publicAddress} --wireguard-go`;
 
 test("the printed lines work from other sites, also without the first provider and with only IPv6", async () => {

@@ -2,6 +2,7 @@
  * The bad days of replicated servers, in the order of a seed and under load. Each day follows the advice of the status
  * word for word, and ends with three servers. `PROPERTY_SEED` chooses another order and other victims.
  */
+
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
@@ -13,11 +14,11 @@ import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { commandIn, ServerDays } from "../lab/server-days.ts";
 import { joinLine } from "../lab/start.ts";
+import { seed } from "../seed.ts";
 
 /** The servers come in random order. */
 type Day = (days: ServerDays, a: Host, b: Host, c: Host, random: Random) => Promise<void>;
 
-const seed = Number(process.env["PROPERTY_SEED"] ?? 1);
 const polling = { interval: 300, timeout: 60_000 };
 
 function shuffled<T>(items: readonly T[], random: Random): T[] {

@@ -72,7 +72,7 @@ test("it opens the data of an earlier release, and answers as soon as systemctl 
 
 test("it serves names, and gives containers addresses", async () => {
   await waitFor("the existing service", () => dig("loom").includes("192.0.2.7") || undefined);
-  await registerWeb();
+  registerWeb();
   heddle("cni", "install", "--network", "shop");
   container = attachContainer();
   expect(container.address).toMatch(/^10\.90\./);
@@ -311,9 +311,7 @@ test("a restart of the wrong unit is refused, and the node stays in its fabric",
   await waitFor("the agent", () => /^server +ok/m.test(heddle("status")) || undefined);
   // The agent answers before it tells systemd that all its parts have started.
   await expect
-    .poll(() => debian.tryRun(["systemctl", "is-active", "heddle", "heddle-agent"]).stdout, {
-      timeout: 30_000,
-    })
+    .poll(() => debian.tryRun(["systemctl", "is-active", "heddle", "heddle-agent"]).stdout)
     .toMatch(/^(inactive|failed)\nactive\n$/);
   expect(existsSync(inMachine("var/lib/heddle/store.sqlite"))).toBe(false);
   debian.run(["journalctl", "--sync"]);
@@ -358,10 +356,11 @@ function startWithEarlierData(): void {
   debian.run(["systemctl", "enable", "--now", "heddle"]);
 }
 
-async function registerWeb(): Promise<void> {
+function registerWeb(): void {
   const web = JSON.stringify({ Name: "web", Address: "192.0.2.8", Port: 80 });
   host.run(["curl", "-sf", "-X", "PUT", "-d", web, "http://127.0.0.1:8500/v1/agent/service/register"]);
-  await waitFor("the new service", () => dig("web").includes("192.0.2.8") || undefined);
+  heddle("wait", "--timeout", "100s");
+  expect(dig("web")).toContain("192.0.2.8");
 }
 
 function dig(service: string): string {

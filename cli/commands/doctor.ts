@@ -1,7 +1,7 @@
 /** `heddle doctor [--fix]`: lists problems on this host, each with a command that fixes it. Exit status 1 if there are any. */
 
 import { join } from "node:path";
-import { type ComponentStatus, problemsOfRow } from "../../api/index.ts";
+import type { ComponentStatus } from "../../api/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
@@ -162,7 +162,7 @@ async function fastPathNotes({ facts }: Reported): Promise<readonly string[]> {
 
 /** A failed row is always a problem, as it is for the exit status of `heddle status`. */
 function problemsOf(row: ComponentStatus): readonly Problem[] {
-  const problems = problemsOfRow(row);
+  const { problems = [] } = row;
   if (row.state === "failed")
     return problems.map((problem) => ({ ...problem, summary: `${row.name} has failed: ${problem.summary}` }));
   return problems.filter(({ code }) => traitsOf(code).isForDoctor);

@@ -228,7 +228,7 @@ export class Tracer {
     });
   }
 
-  /** Returns undefined if nft fails, or if the node does not answer or has an earlier release. */
+  /** Returns undefined if nft fails, or if the node does not answer. */
   async #sourceDropsOf(node: string): Promise<readonly SourceDrops[] | undefined> {
     const { node: self, kernel, ask } = this.#options;
     try {

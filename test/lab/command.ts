@@ -61,7 +61,7 @@ export async function runAsync(command: readonly string[], options: RunOptions =
   return { status, stdout: background.stdout, stderr: background.stderr };
 }
 
-/** Returns the program if the command runs `heddle up`, `agent` or `server`, other than that of an earlier release. */
+/** Returns the program if the command runs `heddle up`, `agent` or `server`, other than that of the previous release. */
 function heddleIn(command: readonly string[]): string | undefined {
   return command.find(
     (word, index) =>

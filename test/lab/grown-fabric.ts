@@ -129,11 +129,8 @@ export class GrownFabric {
  */
 export function hasRecordedVoters(rows: readonly ComponentStatus[], voters: number): boolean {
   return rows.some(
-    ({ name, summary, details }) =>
-      name === "etcd" &&
-      // Release 0.6.0 has only the words.
-      (summary.startsWith(`${voters} voters; survives`) ||
-        (details?.["voters"] === voters && details["lossesSurvived"] !== 0)),
+    ({ name, details }) =>
+      name === "etcd" && details?.["voters"] === voters && details["lossesSurvived"] !== 0,
   );
 }
 

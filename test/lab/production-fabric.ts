@@ -32,7 +32,7 @@ import { type ClusterSpec, TestCluster } from "./test-cluster.ts";
 export interface ProductionSpec extends Partial<ClusterSpec> {
   /** Name of each host → its segment. The first three are the servers. */
   readonly hosts?: ClusterSpec["hosts"];
-  /** The `heddle` command that all machines start with, such as that of an earlier release. */
+  /** The `heddle` command that all machines start with, such as that of the previous release. */
   readonly program?: string;
 }
 

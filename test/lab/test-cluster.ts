@@ -188,7 +188,7 @@ export class TestCluster<F extends LabFabric = Fabric> {
 
   /** Waits until every living node has all earlier changes, such as a new container, in its kernel and DNS. Needs a server. */
   async settled(): Promise<void> {
-    await allApplied(this.fabric.serverHost);
+    await allApplied(this.hosts[0] as Host);
   }
 
   /** Waits until the agents reach a restarted server. Each has its own random backoff, so one does not stand for all. */

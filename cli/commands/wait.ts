@@ -80,13 +80,13 @@ function unanswered(cause: FabricError, timeoutMs: number): FabricError {
 }
 
 function resultLines(result: BarrierResult): readonly string[] {
-  const { complete, waitedMs, applied, lagging, down, tooOld, serversWaitFor } = result;
+  const { complete, waitedMs, applied, lagging, down, serversWaitFor } = result;
   const line = (nodes: readonly string[], text: string) =>
     nodes.length === 0 ? [] : [`${someOf(nodes, namesMax)}: ${text}`];
   const byReason = [...Map.groupBy(lagging, ({ waitsFor }) => waitsFor)];
   const time = formatDuration(waitedMs);
   return [
-    complete || applied > 0
+    complete
       ? `all earlier changes are in force on ${count(applied, "node")}, after ${time}`
       : `earlier changes are not confirmed after ${time}`,
     ...(serversWaitFor === undefined ? [] : [`the servers wait for ${serversWaitFor}`]),
@@ -96,7 +96,6 @@ function resultLines(result: BarrierResult): readonly string[] {
         `lagging; waits for ${reason}`,
       ),
     ),
-    ...line(tooOld, "too old to answer; upgrade the agent"),
     ...line(down, "down, and not waited for; containers that still run there keep the previous rules"),
   ];
 }

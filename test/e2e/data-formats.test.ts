@@ -35,8 +35,21 @@ type Json = any;
 
 /** The fields that describe running processes, or are derived from others. */
 const liveFields = new Set([
-  ...["alive", "version", "capabilities", "state", "problems", "gateways", "announcers", "earlierNodes"],
-  ...["roundTripMs", "ageMs", "longerLeases", "instances", "changedAtMs", "certificateExpiresAtMs", "Hash"],
+  "alive",
+  "version",
+  "capabilities",
+  "state",
+  "problems",
+  "gateways",
+  "announcers",
+  "earlierNodes",
+  "roundTripMs",
+  "ageMs",
+  "longerLeases",
+  "instances",
+  "changedAtMs",
+  "certificateExpiresAtMs",
+  "Hash",
 ]);
 
 const userPaths = /^(?:kv|query|health\/service\/(?:print|declared)|heddle\/(?:policies|sets|history-rules))/;

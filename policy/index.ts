@@ -34,7 +34,6 @@ export {
   groupIdsOf,
   groupsDigest,
   hasMembers,
-  hasNodePeer,
   isGroupNetwork,
   isSelectorPeer,
   type PeerGroup,
@@ -43,7 +42,6 @@ export {
   portGroupId,
   selectsNetwork,
   selectsNodes,
-  spansKinds,
 } from "./peer-group.ts";
 export {
   clusterLabel,

@@ -16,7 +16,7 @@ import {
   nodesNetwork,
   type PolicyPeer,
 } from "./network-policy.ts";
-import { isOfCluster, namespaceLabelsOf, type Pod } from "./pod.ts";
+import { namespaceLabelsOf, type Pod } from "./pod.ts";
 
 type SelectorPeer = Extract<PolicyPeer, { kind: "endpoints" | "pods" }>;
 
@@ -137,15 +137,4 @@ export function selectsNetwork(
 ): boolean {
   if (network.name === nodesNetwork.name && !selectsNodes(peer)) return false;
   return peer.networks ? matchesLabels(peer.networks, networkLabels(network)) : network.name === ownNetwork;
-}
-
-/** Whether a policy of a network selects pods as peers, or one of Kubernetes selects containers or nodes by labels. */
-export function spansKinds(policy: NetworkPolicy): boolean {
-  const other = isOfCluster(policy) ? "endpoints" : "pods";
-  return peerGroupsOf(policy).some(({ peer }) => peer.kind === other);
-}
-
-/** Whether a rule of the policy has nodes as its peer. */
-export function hasNodePeer(policy: NetworkPolicy): boolean {
-  return peerGroupsOf(policy).some(({ peer }) => selectsNodes(peer));
 }

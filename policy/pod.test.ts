@@ -5,7 +5,6 @@ import { allows, type PolicyEnd } from "./allows.ts";
 import { policyWords } from "./describe-policy.ts";
 import type { Labels } from "./label-selector.ts";
 import { nodesNetwork } from "./network-policy.ts";
-import { spansKinds } from "./peer-group.ts";
 import type { PodPort } from "./pod.ts";
 
 let lastHost = 0;
@@ -128,17 +127,15 @@ test("a pod that is not known is closed in both directions", () => {
 });
 
 test.each([
-  ["prod:shop", { podSelector: web }, "pods with app=web in namespace shop of cluster prod", false],
-  ["prod:shop", inside({}), "all pods in all namespaces of cluster prod", false],
-  ["prod:shop", inside({ "heddle.io/network": "lab" }, web), "containers with app=web in network lab", true],
+  ["prod:shop", { podSelector: web }, "pods with app=web in namespace shop of cluster prod"],
+  ["prod:shop", inside({}), "all pods in all namespaces of cluster prod"],
+  ["prod:shop", inside({ "heddle.io/network": "lab" }, web), "containers with app=web in network lab"],
   [
     "lab",
     inside({ "heddle.io/cluster": "prod", team: "a" }),
     "all pods in namespaces with team=a of cluster prod",
-    true,
   ],
-])("in %s, the peer %j reads %s", (scope, peer, words, isOfOtherKind) => {
+])("in %s, the peer %j reads %s", (scope, peer, words) => {
   const policy = writtenPolicy(scope, "p", { ingress: [{ from: [peer], ports: [{ port: "http" }] }] });
   expect(policyWords(policy).ingress).toEqual([`allows the pod's TCP port "http" from ${words}`]);
-  expect(spansKinds(policy)).toBe(isOfOtherKind);
 });

@@ -59,8 +59,6 @@ export interface RegistryWriterOptions {
   readonly sessionsMax?: number;
   /** Called when a transaction has changed a check, which is how external programs report their results. */
   readonly onCheckWritten?: (before: CheckRecord, after: CheckRecord) => void;
-  /** Throws if a transaction may not write this node, because a release in the fabric could not serve it. */
-  readonly assertNodeOffered?: (node: NodeRecord) => void;
 }
 
 export class RegistryWriter implements RegistryWrites {
@@ -77,7 +75,6 @@ export class RegistryWriter implements RegistryWrites {
   readonly #snapshots: () => Promise<SnapshotWriter>;
   readonly #history: () => Promise<HistoryWriter>;
   readonly #onCheckWritten: RegistryWriterOptions["onCheckWritten"];
-  readonly #assertNodeOffered: RegistryWriterOptions["assertNodeOffered"];
   readonly #perNode = writeQueue();
   readonly #ruleWrites = writeQueue();
   readonly #sessionQuota: Quota;
@@ -90,7 +87,6 @@ export class RegistryWriter implements RegistryWrites {
     this.#registry = options.registry;
     this.#clock = options.clock;
     this.#onCheckWritten = options.onCheckWritten;
-    this.#assertNodeOffered = options.assertNodeOffered;
     this.#catalog = new CatalogWriter(options.store, options.registry, options.clock);
     const keeping = withHistory(options.store, options.registry, options.clock);
     const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
@@ -243,13 +239,6 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async txn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
-    for (const each of operations) {
-      if (each.kind !== "node" || !each.record.hostName || (each.verb !== "set" && each.verb !== "cas"))
-        continue;
-      // The refusal names machines, so the rights come first.
-      authorize?.();
-      this.#assertNodeOffered?.(each.record);
-    }
     const stored = ({ node, id }: CheckRecord) => this.#registry.checkOfNode(node, id);
     const checks = operations.flatMap(
       (each) => (each.kind === "check" && each.verb !== "get" && stored(each.record)) || [],

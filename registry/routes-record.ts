@@ -4,11 +4,8 @@ import { parseJson } from "../base/text/index.ts";
 
 export const routesKey = "routes";
 
-/** Returns the ranges in the JSON of the record: all, or those that name a network. */
-export function routedRanges(json: string | Uint8Array = "[]", network?: string): Cidr[] {
+/** Returns the ranges in the JSON of the record. */
+export function routedRanges(json: string | Uint8Array = "[]"): Cidr[] {
   const routes = parseJson(json);
-  const isNamed = ({ name }: { readonly name: string }) => name === network;
-  return (Array.isArray(routes) ? routes : []).flatMap((route) =>
-    network === undefined || route?.networks?.some(isNamed) ? (route?.range ?? []) : [],
-  );
+  return (Array.isArray(routes) ? routes : []).flatMap((route) => route?.range ?? []);
 }

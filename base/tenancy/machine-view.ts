@@ -1,15 +1,12 @@
-/**
- * The fabric as the machines of one tenant get it from the servers: everything but the entries of other tenants. Without a
- * tenant it is the operator's part, for a node whose release lacks tenants. Pure and immutable.
- */
+/** The fabric as the machines of one tenant get it from the servers: everything but the entries of other tenants. Pure and immutable. */
 import { tenantOfNetworkName } from "./names.ts";
 import type { PooledNetwork, Tenancy } from "./tenancy.ts";
 
 export class MachineView {
-  readonly tenant: string | undefined;
+  readonly tenant: string;
   readonly #tenancy: Tenancy;
 
-  constructor(tenant: string | undefined, tenancy: Tenancy) {
+  constructor(tenant: string, tenancy: Tenancy) {
     this.tenant = tenant;
     this.#tenancy = tenancy;
   }
@@ -25,7 +22,7 @@ export class MachineView {
   /** False for an earlier network of the same name, which may have had another owner. */
   ownsNetwork({ name, createdAtMs }: Pick<PooledNetwork, "name" | "createdAtMs">): boolean {
     return this.#tenancy
-      .networksOf(this.tenant ?? "")
+      .networksOf(this.tenant)
       .some((network) => network.name === name && network.createdAtMs === createdAtMs);
   }
 
@@ -46,8 +43,6 @@ export class MachineView {
 
   /** Goes by the name, because the records of a network can arrive before it. */
   hidesNetwork(network: string): boolean {
-    // An older network of the operator can have a tenant's prefix, and its nodes need its policies.
-    if (this.tenant === undefined) return this.#tenancy.ofNetwork(network) !== undefined;
     return this.hidesOwner(tenantOfNetworkName(network, this.#tenancy.tenants));
   }
 

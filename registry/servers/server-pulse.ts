@@ -75,9 +75,9 @@ export class ServerPulse {
     await this.#renewals.caughtUp();
   }
 
-  /** True if records may rely on this pulse. A server without a pulse has no reaper, so records then keep their short leases. */
+  /** True if records may rely on this pulse, because it is in the store. */
   get holdsRecords(): boolean {
-    return this.#renewedAtMs !== undefined && this.#options.registry.servers().every(({ pulse }) => pulse);
+    return this.#renewedAtMs !== undefined;
   }
 
   get sinceRenewalMs(): number {

@@ -151,10 +151,8 @@ export class Liveness {
     return pulse?.holdsRecords ? pulse : undefined;
   }
 
-  /** A long lease is replaced at once when a server of an earlier release has started. */
   #renewEveryMs(): number {
-    if (!this.#holder) return this.#options.ttlMs / 3;
-    return this.#holder.holdsRecords ? pulseLimits.heldTtlMs / 3 : 0;
+    return (this.#holder ? pulseLimits.heldTtlMs : this.#options.ttlMs) / 3;
   }
 
   async #replaceLease(): Promise<void> {

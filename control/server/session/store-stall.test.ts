@@ -49,15 +49,15 @@ async function fabric() {
   const clock = new ManualClock();
   const truth = new MemoryStore({ clock });
   const observer = await Registry.open({ store: truth, clock, datacenter: "dc1" });
-  const startServer = async (name: string, { hasPulse = true } = {}) => {
+  const startServer = async (name: string) => {
     const path = pathTo(truth);
     const { store } = path;
     const registry = await Registry.open({ store, clock, datacenter: "dc1", shared: true });
     const common = { store, registry, clock, onFailure: ignore };
     const writer = new RegistryWriter(common);
     const pulse = new ServerPulse(common);
-    const presence = new ServerPresence({ ...common, shared: true, ...(hasPulse && { pulse }) });
-    if (hasPulse) await pulse.start();
+    const presence = new ServerPresence({ ...common, shared: true, pulse });
+    await pulse.start();
     const record = { id: name, name, address, datacenter: "dc1" };
     await presence.announce({ ...record, port: 8502, version: "9", startedAtMs: 0 });
     const join = async (node: string, roundTripMs = 0) => {
@@ -190,14 +190,6 @@ describe("within 10 s", () => {
     for (const server of servers) server.stall();
     await clock.advance(30_000);
     await startServer("d");
-    expect(await lostAfter(10_000)).toHaveLength(6);
-  });
-
-  test("nodes are down if only a server of an earlier release survives theirs", async () => {
-    const { clock, servers, startServer, lostAfter } = await fabric();
-    await startServer("earlier", { hasPulse: false });
-    await clock.advance(3000);
-    for (const server of servers) server.stall();
     expect(await lostAfter(10_000)).toHaveLength(6);
   });
 });

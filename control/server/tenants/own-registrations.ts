@@ -27,7 +27,6 @@ export function ownRegistrations(scope: MachineView, sync: NodeSync): NodeSync {
 
 function isOwn(scope: MachineView, service: ServiceRecord): boolean {
   const { name, address, taggedAddresses = {} } = service;
-  if (scope.tenant === undefined) return !hidesRecord(scope, name) && !scope.hidesAddress(address);
   const container = parseContainerService(name.toLowerCase());
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;

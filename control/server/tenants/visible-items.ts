@@ -75,7 +75,7 @@ function isHidden(scope: MachineView, prefix: string, rest: string, key: string,
     case datacenterViews.remote:
       return key.includes("/") && hidesRecord(scope, rest.split("/").slice(2).join("/"));
     case heldNamesPrefix:
-      return !rest.startsWith(`${scope.tenant}/`) || scope.tenant === undefined;
+      return !rest.startsWith(`${scope.tenant}/`);
     case "node/":
     case "nodes":
     case "keys/":
@@ -103,8 +103,8 @@ function routesOfTenant(scope: MachineView, json: string): string | undefined {
 function fabricItem(scope: MachineView, key: string, json: string): string | undefined {
   const after = (prefix: string) => key.slice(prefix.length).replace(/\/.*/s, "");
   // With a router's password, the node could announce any address.
-  if (key.startsWith(bgpPeersPrefix)) return scope.tenant === undefined ? json : undefined;
-  if (key === routesKey) return scope.tenant === undefined ? json : routesOfTenant(scope, json);
+  if (key.startsWith(bgpPeersPrefix)) return undefined;
+  if (key === routesKey) return routesOfTenant(scope, json);
   if (key.startsWith(tenantsPrefix)) return scope.hidesOwner(after(tenantsPrefix)) ? "{}" : json;
   if (key.startsWith(networkPoliciesPrefix))
     return scope.hidesNetwork(decodeURIComponent(after(networkPoliciesPrefix))) ? undefined : json;

@@ -1,6 +1,6 @@
 /**
  * Claims public addresses for the services of the catalog that ask for them. Every server does so: they make the same
- * choices, and the first write counts. So addresses are given even while an earlier release is the elected server.
+ * choices, and the first write counts.
  *
  * Cost: one pass over the instances of a changed service, if it has a service address.
  */

@@ -59,7 +59,7 @@ export async function followServices(
     onChange: update,
   });
   teardown.add("Node", () => node.stop());
-  // Offers never wait for the Node, which an agent with the role of an earlier release may not read.
+  // Offers never wait for the Node, because its role may not let the agent read it.
   const obstacle = () => {
     if (node.synced) return node.items.get(cluster.node);
     const [kept] = publicAddresses.offers.values();

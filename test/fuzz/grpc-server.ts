@@ -12,6 +12,7 @@ import { encodeFrame, fromHeaders } from "../../base/grpc/index.ts";
 import { protocolVersion } from "../../control/control-service.ts";
 import { AgentMessageSchema, Control, Enrollment } from "../../control/proto/gen/fabric_pb.ts";
 import { loadIdentity } from "../../control/trust/identity-files.ts";
+import { version } from "../../daemon/process/version.ts";
 import type { DriverOptions } from "./fuzzed-fabric.ts";
 import { grpcPort } from "./fuzzed-fabric.ts";
 import { randomBody } from "./grpc-corpus.ts";
@@ -64,7 +65,7 @@ export async function openServerCalls({ serverAddress, nodeDirectory }: DriverOp
     const frames = Array.from({ length: 4 }, () =>
       frameOf(method.input, randomFields(method.input, random, 0)),
     );
-    const hello = { protocol: protocolVersion, node: "n1", id, address: "10.77.1.11" };
+    const hello = { protocol: protocolVersion, version, node: "n1", id, address: "10.77.1.11" };
     const opening =
       method.input === AgentMessageSchema
         ? [frameOf(method.input, { kind: { case: "hello", value: hello } })]

@@ -17,6 +17,7 @@ import { type AgentIdentity, controlClientLimits, type ServerWelcome } from "../
 import type { ServerMessage, ViewUpdate } from "../../../control/proto/gen/fabric_pb.ts";
 import { AgentTrust } from "../../../control/trust/agent-trust.ts";
 import type { ServerTls } from "../../../control/trust/server-tls.ts";
+import { version } from "../../../daemon/process/version.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { service } from "../../control/fabric.ts";
 import { crowdClock } from "./shared-work.ts";
@@ -227,7 +228,7 @@ function identityOf(index: number): AgentIdentity {
   return {
     name: `node-${index}`,
     id: `00000000-0000-4000-8000-${hex}`,
-    version: "bench",
+    version,
     address,
     zone: "default",
     underlay: [address],

@@ -212,6 +212,11 @@ describe.each(frozenVersions())("the data of release %s", (version) => {
     expect(replies).toContainEqual(expect.objectContaining({ Address: expect.stringMatching(/^10\.110\./) }));
   });
 
+  test("the finish of the upgrade keeps all records", async () => {
+    expect(n1.run(n1.heddle("upgrade", "finish", "--yes"))).toMatch(/^finished the upgrade/);
+    await expectResponses(apiOf(n1), frozen.fabric);
+  });
+
   test("the snapshot of the user data brings it back", async () => {
     const api = apiOf(n1);
     await api.send("PUT", "/v1/snapshot", emptySnapshot);

@@ -286,6 +286,7 @@ export const ownedKinds = [
       "trust/intended-servers",
       "trust/relays",
       "trust/server-tokens/",
+      "upgrade/",
       "views/",
     ],
     tables: ["heddle_etcd", "heddle_consul"],

@@ -17,16 +17,14 @@ export const upgradePart = serverPart({
   open({ options: { dataDir }, parts }, { storage: { store }, catalog: { registry }, level, watch }) {
     const migrations = parts.earlier("migrations").flat();
     const servers = () =>
-      watch.roster
-        .list()
-        .map(
-          (server, _, all): Host => ({
-            role: "server",
-            name: labelOf(server, all),
-            version: server.version,
-            isRunning: server.state !== "missing",
-          }),
-        );
+      watch.roster.list().map(
+        (server, _, all): Host => ({
+          role: "server",
+          name: labelOf(server, all),
+          version: server.version,
+          isRunning: server.state !== "missing",
+        }),
+      );
     const nodes = () =>
       registry
         .nodes()

@@ -98,11 +98,13 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
     "test/e2e/grow.test.ts",
     "test/e2e/peers.test.ts",
     "test/e2e/policies.test.ts",
+    "test/long/chart-upgrade.test.ts",
     "test/long/distance.test.ts",
     "test/long/fault-lab.test.ts",
     "test/long/frr.test.ts",
     "test/long/kept-sockets.test.ts",
     "test/long/learned-servers.test.ts",
+    "test/long/package-upgrade.test.ts",
     "test/long/survive.test.ts",
   ],
 };

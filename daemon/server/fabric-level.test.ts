@@ -16,7 +16,8 @@ async function open(store: Store): Promise<FabricLevel> {
 
 test("a store without a level admits the previous release until the level is raised, on every server", async () => {
   const store = new MemoryStore({ clock });
-  const [level, other] = [await open(store), await open(store)];
+  const level = await open(store);
+  const other = await open(store);
   const old = { name: "h1", version: "0.10.0" };
   expect([level.state, level.isRaised, level.refusalOf(old)]).toEqual(["unfinished", false, undefined]);
   await level.raise([]);

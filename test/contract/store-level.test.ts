@@ -121,7 +121,8 @@ test.each(["etcd", "consul"] as const)(
   async (engine) => {
     const { open } = place(engine);
     const onClosed = vi.fn();
-    const [store, other] = [await open(), await open({ rollback: { marks: () => [], onClosed } })];
+    const store = await open();
+    const other = await open({ rollback: { marks: () => [], onClosed } });
     await write(other, put("before", "1"));
     await Promise.all([raise(store, levels.own), write(other, put("during", "1"))]);
     await write(other, put("later", "1"));

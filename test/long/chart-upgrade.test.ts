@@ -38,10 +38,8 @@ test("helm upgrade, helm rollback and the finish lose no packet", async () => {
   );
   helm("install", "heddle", join(path, "examples/kubernetes/chart"));
   await allRun(previous.version);
-  const [client, target] = [
-    new Pod(cluster, "client", { node: "node1" }),
-    new Pod(cluster, "target", { node: "node2" }),
-  ];
+  const client = new Pod(cluster, "client", { node: "node1" });
+  const target = new Pod(cluster, "target", { node: "node2" });
   await Promise.all([client.ready(), target.ready()]);
   heddle("kv", "put", "kept", "green");
   const pings = new PingStream("client to target", client, target.address);

@@ -170,7 +170,15 @@ test("an entry with a trimmed index is refused, and the lagging server loads the
   const ignore = () => undefined;
   const recordIndex = (await api.together([logKeys.store])).get(logKeys.store)?.index;
   const lagging = new Replica(
-    { api, keys: logKeys, identity: { id: "", recordIndex }, hub, onEntry: ignore, onJump, onRolledBack: ignore },
+    {
+      api,
+      keys: logKeys,
+      identity: { id: "", recordIndex },
+      hub,
+      onEntry: ignore,
+      onJump,
+      onRolledBack: ignore,
+    },
     current,
   );
   // The second snapshot trims the entries that the first one covers.

@@ -100,7 +100,8 @@ beforeAll(async () => {
     server.sh(`heddle join ${JSON.parse(s1.sh("heddle token create --role server --json")).join}`);
   await survivesALoss();
   s1.sh("heddle network create shop --docker");
-  const [client, target] = [await startContainer(n1, "client"), await startContainer(s2, "target")];
+  const client = await startContainer(n1, "client");
+  const target = await startContainer(s2, "target");
   streams = [new PingStream("client to target", client, target.address)];
   await expectUndisturbed("the set-up");
 }, 900_000);

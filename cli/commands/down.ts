@@ -1,9 +1,8 @@
 /**
- * `heddle down [--purge ] [--dry-run]`: stops the processes of this run directory. Containers stay
- * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
- * of addresses. The store (keys, catalog, address
- * plan) belongs to the fabric and is never removed. This server's copy of a replicated one goes only after the server has
- * left, or with `--delete-etcd-data`.
+ * `heddle down [--purge] [--dry-run]`: stops the processes of this run directory. Containers stay connected, because the
+ * kernel keeps its configuration. `--purge` also removes that configuration and the node's journal of addresses. The store
+ * (keys, catalog, address plan) belongs to the fabric and is never removed. This server's copy of a replicated one goes only
+ * after the server has left, or with `--delete-etcd-data`.
  *
  * A process of a systemd unit is stopped through systemd, which would otherwise restart it. The unit stays enabled.
  */

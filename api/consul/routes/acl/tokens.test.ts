@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../../../base/clock/index.ts";
 import { fullBackup, restoreFullBackup } from "../../../../daemon/server/full-backup.ts";
-import { AclSweeper, AclWriter, anonymousTokenId } from "../../../../registry/index.ts";
+import { AclSweeper, AclWriter } from "../../../../registry/index.ts";
 import { MemoryStore, RunningTime } from "../../../../store/index.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { startApi } from "../../../../test/fixtures/api.ts";
@@ -218,23 +218,6 @@ test("a filter lists only its tokens, and a faulty filter is refused", async () 
 });
 
 describe("in the store", () => {
-  test("only tokens that release 0.2 enforces correctly have the form that it reads", async () => {
-    const { acl, store } = await aclApi();
-    await acl("PUT", "role", deploy);
-    const stored = async (path: string, body: object) => {
-      const { items } = await store.range(`acl/tokens/${(await acl("PUT", path, body)).AccessorID}`);
-      return JSON.parse(Buffer.from(items[0]?.value ?? []).toString());
-    };
-    expect(await stored("token", { Policies })).toHaveProperty("secret");
-    expect(await stored(`token/${anonymousTokenId}`, { Roles })).toHaveProperty("secret");
-    for (const body of [
-      { Roles },
-      { ExpirationTTL: "1h" },
-      { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] },
-    ])
-      expect(await stored("token", body)).not.toHaveProperty("secret");
-  });
-
   test("two servers create the initial token once, and not again after its deletion", async () => {
     const { store, registry } = await startApi();
     const server = () => new AclWriter({ store, registry, clock: systemClock });

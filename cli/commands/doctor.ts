@@ -69,20 +69,15 @@ export async function doctor(options: DoctorOptions): Promise<void> {
 
 /** @throws CLI_PERMISSION, KERNEL_PERMISSION */
 export function examine(options: DoctorOptions): Promise<Findings> {
-  let first: Findings | undefined;
   return confirmedReading({
-    async read() {
-      // Only the first reading applies fixes.
-      if (first) return { ...(await examineOnce({ ...options, fix: false })), fixed: first.fixed };
-      first = await examineOnce(options);
-      return first;
-    },
+    read: () => examineOnce(options),
     problemsOf: ({ obstacles, degraded }) => [
       ...obstacles.map(({ check }) => check),
       ...degraded.filter(({ state }) => state !== "starting").map(({ name }) => name),
     ],
-    settle: async ({ obstacles }) =>
-      obstacles.every(({ check }) => check !== "process") && settle(options.runDir),
+    // After a fix, another reading would get the agent's probes from before it.
+    settle: async ({ obstacles, fixed }) =>
+      fixed.length === 0 && obstacles.every(({ check }) => check !== "process") && settle(options.runDir),
   });
 }
 

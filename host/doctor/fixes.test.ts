@@ -28,6 +28,14 @@ describe("applyFixes()", () => {
     expect(plannedUndo(directory)).toEqual([]);
   });
 
+  test("keeps what was there if a fix fails at once", () => {
+    const path = join(directory, "a");
+    const fix = fixedBy("no a", { commands: [["mkdir", path]], reverse: [["rmdir", path]] });
+    applyFixes(directory, [fix]);
+    expect(applyFixes(directory, [fix])[0]?.error).toContain("File exists");
+    expect([existsSync(path), plannedUndo(directory)]).toEqual([true, [`rmdir ${path}`]]);
+  });
+
   test("undoes a fix that fails halfway", () => {
     const [applied] = applyFixes(directory, [touch("a", ["false"])]);
     expect(applied?.error).toBe("false: it ended with status 1");

@@ -53,7 +53,8 @@ function apply({ commands, reverse }: Fix): string | undefined {
   for (const command of commands) {
     const error = execute(command);
     if (error === undefined) continue;
-    for (const undo of reverse) execute(undo);
+    // If the first command fails, the undo could only remove what was there before.
+    if (command !== commands[0]) for (const undo of reverse) execute(undo);
     return error;
   }
   return undefined;

@@ -54,7 +54,8 @@ test("one fix frees both families from an exit node, and no other loss is report
   await expect
     .poll(async () => (await problems()).map(({ fix }) => fix).join(), polling)
     .toMatch(/-4 .* -6 /);
-  expect((await doctor(h2, "--fix")).fixed).toHaveLength(1);
+  const { fixed, obstacles } = await doctor(h2, "--fix");
+  expect([fixed.length, obstacles.filter(({ fixable }) => fixable)]).toEqual([1, []]);
 
   const summaries = new Set<string | undefined>();
   await waitFor("the end of the problem", () => {

@@ -1,6 +1,6 @@
 /**
  * Keeps a change in progress out of a diagnosis. A reading joins facts of different moments, such as a planned route and the
- * kernel's, so it can show a problem that never existed. `heddle status`, `doctor`, `trace`, `init` and `join` therefore read
+ * kernel's, so it can show a problem that never existed. `heddle status`, `doctor`, `init` and `join` therefore read
  * again after the barrier.
  *
  * Always holds: the result is one whole reading. A problem is left out only if the process has settled, and a later reading

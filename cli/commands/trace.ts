@@ -1,10 +1,10 @@
 /** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its fix. Exit status 1 if there is one. */
 
-import type { ApiClient, BarrierResult, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
+import type { ApiClient, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { confirmedReading, settleTimeoutMs } from "../confirmed-reading.ts";
+import { settleTimeoutMs } from "../confirmed-reading.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -14,19 +14,19 @@ export async function trace(from: string, to: string, options: RemoteOptions): P
   const client = connect(options);
   const target = parseTarget(to);
   const [sender, receiver] = await Promise.all([podAddress(client, from), podAddress(client, target.to)]);
-  const found = await confirmedReading({
-    read: () => traceByNames(client, { ...target, from: sender ?? from, to: receiver ?? target.to }),
-    problemsOf: ({ broken }) => (broken ? [`${broken.hop} on ${broken.node}`] : []),
-    settle: () => allNodesSettled(options),
-  });
+  await settleAllNodes(options);
+  const found = await traceByNames(client, { ...target, from: sender ?? from, to: receiver ?? target.to });
   print(options, found, () => traceText(found));
   process.exitCode = exitStatusOfTrace(found);
 }
 
-/** A connection crosses several nodes, so a trace needs the barrier of the whole fabric. */
-async function allNodesSettled(options: RemoteOptions): Promise<boolean> {
+/**
+ * Keeps a change in progress out of the trace. The barrier comes first, because a second trace would repeat the timeouts of
+ * its probes. A trace must also work without a server, so a failure is ignored.
+ */
+async function settleAllNodes(options: RemoteOptions): Promise<void> {
   const client = connect({ ...options, timeoutMs: settleTimeoutMs });
-  return (await client.json<BarrierResult>("GET", "/v1/heddle/wait?timeout=2s")).complete;
+  await client.json("GET", "/v1/heddle/wait?timeout=2s").catch(() => undefined);
 }
 
 export function exitStatusOfTrace({ broken, undecided }: Trace): number {

@@ -292,6 +292,23 @@ describe("heddle upgrade finish", () => {
     await expectUndisturbed("the refused start");
   });
 
+  test("leaves a node that it has shut out a part in a recovery", async () => {
+    await start(["auto"]);
+    await install("s1 h1", current);
+    await fabric.down("h2");
+    await expect.poll(() => finish("--yes"), commandPoll).toMatchObject({ status: 0 });
+    await fabric.down("s1");
+    fabric.heddle("s1", "recover", "begin", "--data-dir", fabric.host("s1").dataDir);
+    await fabric.start("s1");
+    await fabric.start("h2", { hasServer: false });
+    await expect
+      .poll(() => fabric.tryHeddle("s1", "recover", "finish").stdout, commandPoll)
+      .toContain("2 nodes keep their addresses");
+    await expect.poll(problems, poll).toContain("release-too-old");
+    await install("h2", current);
+    await expectUndisturbed("the recovery");
+  });
+
   test("is needless in a new fabric, which refuses the previous release", async () => {
     fabric = new MixedFabric(current);
     onTestFailed(() => void process.stderr.write(fabric.logs()));

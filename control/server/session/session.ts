@@ -14,8 +14,8 @@ import {
   type Due,
   type Timer,
 } from "../../../base/clock/index.ts";
-import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
-import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { type EmptyBlocksRequest, isGathering } from "../../../ipam/index.ts";
 import type { NodeSync, RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { MessageReader } from "../../grpc/message-stream.ts";
@@ -300,7 +300,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const { table, pools, writer, registry, store, pulse, clock, limits, random } = this.#context;
     const agent = readHello(hello, this.#stream.caller.certified);
     const refusal = this.#context.refusalOfRelease?.(agent);
-    if (refusal) return this.end(refusal);
+    if (refusal) return this.end((await isGathering(store)) ? reportWanted(agent) : refusal);
     const held = readClaims(hello);
     table.add(agent, this);
     this.#agent = agent;
@@ -448,4 +448,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
   #failed(action: string, error: unknown): void {
     this.#context.log({ kind: "failed", node: this.#agent?.name ?? "", action, error });
   }
+}
+
+/** The refusal of an old agent during a recovery. Its code makes the agent report its addresses, which the recovery needs. */
+function reportWanted({ name }: HelloNode): FabricError {
+  return new FabricError("IPAM_RECOVERING", `join node "${name}": a recovery is running`, {
+    fix: "complete it, and upgrade Heddle on that host",
+  });
 }

@@ -10,7 +10,7 @@ import { serverTls } from "./server-tls.ts";
 export interface JoiningServer {
   readonly name: string;
   readonly address: string;
-  /** Empty for release 0.10.0. */
+  /** Empty for releases up to 0.10.0. */
   readonly version: string;
   /** True if the admitting server must only check the request. */
   readonly isProbe: boolean;

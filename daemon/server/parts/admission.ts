@@ -1,18 +1,17 @@
 /** The part that admits further servers. It is the last one, because the store may move only while all parts serve. */
 import { FabricError } from "../../../base/errors/index.ts";
-import { refusalBelow, releaseAt } from "../../../control/index.ts";
+import { refusalBelow } from "../../../control/index.ts";
 import { levels } from "../../../store/index.ts";
 import type { ServerAdmission } from "../replication/admission.ts";
 import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
-import { levelPart } from "./level.ts";
 import { settingsPart } from "./settings.ts";
 import { storePart } from "./state.ts";
 
 export const admissionPart = serverPart({
   name: "admission of servers",
-  needs: { replication: replicationPart, storage: storePart, settings: settingsPart, level: levelPart },
-  open({ options, teardown }, { replication, storage, settings, level }) {
+  needs: { replication: replicationPart, storage: storePart, settings: settingsPart },
+  open({ options, teardown }, { replication, storage, settings }) {
     let isServing = false;
     let loading: Promise<ServerAdmission> | undefined;
     const load = () =>
@@ -31,12 +30,8 @@ export const admissionPart = serverPart({
       async admitServer(joining) {
         if (!isServing)
           throw new FabricError("CONTROL_UNAVAILABLE", "admit a server: this one is starting; try again");
-        // A server that cannot open the store must not become a voter. The previous release sends no version.
-        const refusal = refusalBelow(
-          level.current,
-          `admit server "${joining.name}"`,
-          joining.version || releaseAt(levels.previous),
-        );
+        // Earlier releases send no version, so the previous one cannot be told from those that would ignore restrictions.
+        const refusal = refusalBelow(levels.own, `admit server "${joining.name}"`, joining.version);
         if (refusal) throw refusal;
         return JSON.stringify(await (await load()).admit(joining));
       },

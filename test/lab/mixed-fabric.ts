@@ -113,8 +113,8 @@ export class MixedFabric {
   }
 
   /** Stops the host's process with these options of `down`, installs the release and starts it. */
-  async install(name: HostName, release: Release, ...options: readonly string[]): Promise<void> {
-    await this.down(name, ...options);
+  async install(name: HostName, release: Release): Promise<void> {
+    await this.down(name);
     await this.start(name, { release });
     for (const agent of this.agents) if (this.#machine(agent).process) await this.#connected(agent);
   }

@@ -36,13 +36,8 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
   const apiOf = (host: Host) =>
     new ApiClient({ kind: "unix", path: join(host.runDir, "api.sock") }, { token: fabric.adminToken });
 
-  async function install(
-    host: Host,
-    program: string,
-    release: string,
-    ...options: readonly string[]
-  ): Promise<void> {
-    const down = await host.runAsync(host.heddle("down", "--data-dir", host.dataDir, ...options));
+  async function install(host: Host, program: string, release: string): Promise<void> {
+    const down = await host.runAsync(host.heddle("down", "--data-dir", host.dataDir));
     expect(down.status, down.stderr).toBe(0);
     fabric.programs.set(host, program);
     await cluster.startAgent(host);
@@ -61,15 +56,14 @@ test("an upgrade and its rollback lose no packet and no write, and leave etcd ru
     expect(JSON.parse((await cluster.http(host, "GET", "/v1/kv/steps/?keys")).body)).toEqual(written);
     await stream.flows();
     expect(stream.lost, `${host.name} to ${release}`).toBe(0);
-    // Servers of this release write keys in groups, while those of the previous one read and write the same keys.
+    // Servers of both releases read and write the same keys.
     await Promise.all(
       hosts.map((each, at) => keys.client(apiOf(each), seeded(written.length * 10 + at), 10)),
     );
   }
 
   for (const host of hosts) await install(host, heddleCommand().join(), version);
-  for (const host of hosts.toReversed())
-    await install(host, programOf(previous), previous.version, "--rollback", previous.version);
+  for (const host of hosts.toReversed()) await install(host, programOf(previous), previous.version);
   expect(fabric.servers.map((host) => fabric.etcdPid(host))).toEqual(members);
   expect((await keyVerdicts(keys, apiOf(n1))).flatMap(({ against }) => against)).toEqual([]);
   expect(keys.groups.size).toBeGreaterThan(0);

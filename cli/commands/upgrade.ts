@@ -26,6 +26,7 @@ interface FinishOptions extends RemoteOptions {
 }
 
 const path = "/v1/heddle/upgrade";
+const exampleFile = "before-upgrade-$(date +%s).backup";
 /** Time for the migrations of a large store. */
 const finishTimeoutMs = 600_000;
 
@@ -34,22 +35,30 @@ export async function finish(options: FinishOptions): Promise<void> {
   const given = options.backup === undefined ? undefined : keptOutput(options.backup);
   const stream = given?.isStandardOutput && !options.dryRun ? process.stderr : process.stdout;
   const plan = await readPlan(client);
+  const needsBackup = plan.state === "unfinished";
+  if (given && !needsBackup)
+    process.stderr.write(
+      `Nothing is written to ${given.name}, because an earlier finish has saved the backup.\n`,
+    );
   if (plan.state === "finished")
     return print(options, plan, () => `the upgrade to ${plan.release} is already finished`, stream);
-  const needsBackup = plan.state === "unfinished";
-  const backup = needsBackup ? (given?.name ?? defaultBackup(plan)) : undefined;
-  const steps = describe(plan, backup);
+  // A shell empties the target of its redirection when the command is repeated, so a stream does not replace the server's file.
+  const own = given?.file === undefined ? defaultBackup(plan) : undefined;
+  const places = needsBackup ? [given?.name, own].filter((place) => place !== undefined) : [];
+  const [backup] = places;
+  const steps = describe(plan, places);
   if (options.dryRun) print(options, plan, () => `${steps}\nThis was a dry run; nothing was changed.`);
   if (plan.obstacle !== undefined) throw new FabricError("DAEMON_UPGRADE_REFUSED", plan.obstacle);
   if (options.dryRun) return;
   if (needsBackup && backup === undefined)
     throw usage(
       "the files of this pod do not outlast it",
-      "add `--backup - > FILE` to save the backup on your machine",
+      `add \`--backup - > ${exampleFile}\` to save the backup on your machine`,
     );
   if (!options.json || !options.yes) process.stderr.write(`${printableLines(steps)}\n`);
   if (!options.yes) await confirm();
-  if (backup !== undefined) await save(client, given ?? inDirectory(plan, backup));
+  if (needsBackup && given) await save(client, given);
+  if (needsBackup && own) await save(client, inDirectory(plan, own));
   const done = await connectServer({ ...options, timeoutMs: finishTimeoutMs }).json<Upgrade>(
     "POST",
     `${path}/finish`,
@@ -58,7 +67,7 @@ export async function finish(options: FinishOptions): Promise<void> {
   const kept =
     backup === undefined
       ? ""
-      : `\nThe backup in ${backup} has the fabric's secrets; keep it in a safe place.`;
+      : `\nThe backup in ${places.join(" and ")} has the fabric's secrets; keep it in a safe place.`;
   print(options, result, () => `finished the upgrade to ${done.release}${kept}`, stream);
 }
 
@@ -81,13 +90,13 @@ async function readPlan(client: ApiClient): Promise<Upgrade> {
 
 function describe(
   { state, release, previous, oldHosts, changes }: Upgrade,
-  backup: string | undefined,
+  places: readonly string[],
 ): string {
   const down = oldHosts
     .filter(({ role, isRunning }) => role === "node" && !isRunning)
     .map(({ name }) => name);
   const first = [
-    `Save a complete backup to ${backup ?? "the place that --backup names"}.`,
+    `Save a complete backup to ${places.join(" and to ") || "the place that --backup names"}.`,
     `Shut out release ${previous}. Afterwards, the only way back to it is that backup.`,
     ...(down.length > 0
       ? [`Refuse these nodes, which are down, until you upgrade them: ${someOf(down)}.`]

@@ -16,7 +16,7 @@ export function defineUpgrade(program: Command): void {
       "save a complete backup, shut the previous release out, and migrate the store; until then, a rollback is a downgrade of the package",
       "heddle upgrade finish --dry-run",
       "heddle upgrade finish",
-      "heddle upgrade finish --yes --backup - > before-upgrade.backup",
+      "heddle upgrade finish --yes --backup - > before-upgrade-$(date +%s).backup",
     ),
   )
     .option("--dry-run", "only show what would change")

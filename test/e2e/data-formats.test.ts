@@ -191,6 +191,11 @@ describe.each(frozenVersions())("the data of release %s", (version) => {
     expect(components.find(({ name }) => name === "registry")?.details).toMatchObject({ damaged: 0 });
   });
 
+  test("the finish of the upgrade keeps all records", async () => {
+    expect(n1.run(n1.heddle("upgrade", "finish", "--yes"))).toMatch(/^finished the upgrade/);
+    await expectResponses(apiOf(n1), frozen.fabric);
+  });
+
   test("a token has its rights, and no others", () => {
     const read = (key: string) =>
       n1.run(["curl", "-sS", "--oauth2-bearer", shopToken, `127.0.0.1:8500/v1/kv/${key}?raw`]);
@@ -210,11 +215,6 @@ describe.each(frozenVersions())("the data of release %s", (version) => {
     );
     expect(replies.filter(({ Address }) => !Address)).toEqual([]);
     expect(replies).toContainEqual(expect.objectContaining({ Address: expect.stringMatching(/^10\.110\./) }));
-  });
-
-  test("the finish of the upgrade keeps all records", async () => {
-    expect(n1.run(n1.heddle("upgrade", "finish", "--yes"))).toMatch(/^finished the upgrade/);
-    await expectResponses(apiOf(n1), frozen.fabric);
   });
 
   test("the snapshot of the user data brings it back", async () => {

@@ -68,7 +68,7 @@ test("helm upgrade, helm rollback and the finish lose no packet", async () => {
     "-",
   ]);
   expect(run(heddleCommand("snapshot", "inspect", backup))).toContain("complete store");
-  expect(run([...kubectl, "ls", "/var/lib/heddle"])).toMatch(/^before-.*\.backup$/m);
+  expect(run([...kubectl, "sh", "-c", "echo /var/lib/heddle/before-*"])).toMatch(/\d+Z\.backup/);
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
   expect(await release.key("node1", "kept")).toBe("green");
   await pings.flows();

@@ -1,6 +1,6 @@
 /** The part that admits further servers. It is the last one, because the store may move only while all parts serve. */
 import { FabricError } from "../../../base/errors/index.ts";
-import { refusalBelow } from "../../../control/index.ts";
+import { levelOf, releaseAt } from "../../../control/index.ts";
 import { levels } from "../../../store/index.ts";
 import type { ServerAdmission } from "../replication/admission.ts";
 import { replicationPart } from "../replication/part.ts";
@@ -31,8 +31,12 @@ export const admissionPart = serverPart({
         if (!isServing)
           throw new FabricError("CONTROL_UNAVAILABLE", "admit a server: this one is starting; try again");
         // Earlier releases send no version, so the previous one cannot be told from those that would ignore restrictions.
-        const refusal = refusalBelow(levels.own, `admit server "${joining.name}"`, joining.version);
-        if (refusal) throw refusal;
+        if (levelOf(joining.version) < levels.own)
+          throw new FabricError(
+            "CONTROL_PROTOCOL",
+            `admit server "${joining.name}": a server of ${releaseAt(levels.own)} admits only servers of that release`,
+            { fix: `upgrade Heddle on that host to ${releaseAt(levels.own)}` },
+          );
         return JSON.stringify(await (await load()).admit(joining));
       },
     };

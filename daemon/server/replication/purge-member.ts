@@ -37,7 +37,7 @@ export async function assertMayDeleteMember(dataDir: string): Promise<void> {
     : "first repair the quorum, as `heddle server ls` advises, and run `heddle server leave`";
   throw new FabricError(
     "ETCD_CHANGE_REFUSED",
-    `delete this server's data: it votes in the etcd that it shares with ${others.join(", ")}; ${fix}`,
+    `delete this server's data: it votes in the etcd that it shares with ${others.join(", ")}; ${fix}; if you give up all servers, run \`heddle down --purge --delete-etcd-data --force\``,
   );
 }
 

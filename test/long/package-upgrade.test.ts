@@ -24,6 +24,7 @@ let s3: PackagedHost;
 let n1: PackagedHost;
 let streams: readonly PingStream[] = [];
 const written: string[] = [];
+let writtenBeforeFinish = 0;
 
 /** Asks by curl, which is the same in both releases. */
 function ask<Reply>(machine: PackagedHost, path: string): Reply {
@@ -131,6 +132,7 @@ test("a downgrade of the packages needs no preparation, and loses no packet", as
 
 test("the finish after a second upgrade loses no packet", async () => {
   await install(machines, version);
+  writtenBeforeFinish = written.length;
   expect(finish(s2)).toMatchObject({ status: 0 });
   expect(s2.sh("heddle snapshot inspect /var/lib/heddle/before-*.backup")).toContain("complete store");
   await expect.poll(problems, poll).toEqual([]);
@@ -148,5 +150,24 @@ test("afterwards a downgraded server and a downgraded node are told to upgrade, 
   s3.tryRun(["dpkg", "--install", packages[previous.version] ?? ""]);
   await waitFor("the refusal", () => s3.sh("journalctl -b -u heddle").includes("STORE_SCHEMA_NEWER"));
   await install([s3], version);
+  await expect.poll(problems, poll).toEqual([]);
+}, 600_000);
+
+test("the finish's backup leads back to the previous release, without a lost packet", async () => {
+  const backup = s2.sh("echo /var/lib/heddle/before-*.backup");
+  copyFileSync(s2.livePath(backup), s1.livePath("/srv/before.backup"));
+  for (const server of [s1, s2, s3]) server.sh("systemctl stop heddle");
+  for (const server of [s1, s2, s3]) {
+    server.sh(`dpkg --install ${packages[previous.version]}`);
+    server.tryRun(["pkill", "-f", "/var/lib/heddle/etcd"]);
+    server.sh("cd /var/lib/heddle; mkdir /srv/away; mv store.sqlite* etcd /srv/away; rm -f join.json");
+  }
+  s1.sh("heddle snapshot restore /srv/before.backup --store sqlite:/var/lib/heddle/store.sqlite");
+  s1.sh("systemctl start heddle");
+  for (const server of [s2, s3])
+    server.sh(`heddle join ${JSON.parse(s1.sh("heddle token create --role server --json")).join}`);
+  await waitFor("the end of the recovery", () => s1.sh("heddle recover finish"));
+  written.length = writtenBeforeFinish;
+  await install([n1], previous.version);
   await expect.poll(problems, poll).toEqual([]);
 }, 600_000);

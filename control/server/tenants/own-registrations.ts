@@ -10,7 +10,6 @@ import {
   peerGroupOf,
   type ServiceRecord,
 } from "../../../registry/index.ts";
-import { hidesRecord } from "./visible-items.ts";
 
 export function ownRegistrations(scope: MachineView, sync: NodeSync): NodeSync {
   const refused = new Set(sync.services.flatMap((service) => (isOwn(scope, service) ? [] : service.id)));

@@ -41,7 +41,7 @@ export function visibleItem(
 }
 
 /** Takes the name of a service, of a query, or of a container's record. */
-export function hidesRecord(scope: MachineView, name: string): boolean {
+function hidesRecord(scope: MachineView, name: string): boolean {
   const container = parseContainerService(name.toLowerCase());
   return container ? scope.hidesNetwork(container.network) : scope.hidesName(name);
 }

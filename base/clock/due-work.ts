@@ -18,7 +18,7 @@ export interface DueOptions {
 
 export interface DueWork {
   readonly action: string;
-  /** `slow`: the pass is still owed, but it or the previous one has taken more than `slowPassMs`. */
+  /** `slow`: the pass is still owed, but it or one just before it has taken more than `slowPassMs`. */
   state(): "due" | "slow" | "done";
 }
 
@@ -49,6 +49,8 @@ export class Requests {
   add(): void {
     if (this.#made++ > this.#served) return;
     const { clock } = this.#options;
+    // A loop that has rested since its slow pass does not hang.
+    if (clock.monotonicMs() - this.#owedSinceMs > slowPassMs) this.#wasSlow = false;
     this.#owedSinceMs = clock.monotonicMs();
     owing.set(clock, (owing.get(clock) ?? new Set<Requests>()).add(this));
   }

@@ -274,6 +274,15 @@ test("a loop is slow from a long pass on, until a pass is quick again", async ()
   expect(states()).toEqual(["due"]);
 });
 
+test("a loop is no longer slow after a rest", async () => {
+  const { clock, runner, end } = setUp();
+  runner.request();
+  await clock.advance(slowPassMs + 1);
+  await end(undefined, slowPassMs + 1);
+  runner.request();
+  expect(dueWork(clock).map((work) => work.state())).toEqual(["due"]);
+});
+
 test("promised work stays due through a long pass and a failure, until a retry succeeds", async () => {
   const { clock, runner, end } = setUp({ isPromised: true, retryMs: 100 });
   runner.request();

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { pulseKey, type ServerRecord } from "../../registry/index.ts";
+import { pulseKey, pulseLimits, type ServerRecord } from "../../registry/index.ts";
 import { levels, MemoryStore, type Store } from "../../store/index.ts";
 import { keys, put, unavailable, write } from "../../test/contract/store-subject.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -75,10 +75,17 @@ test.each([0, 1, 2, 3, 4])(
 test("a server refuses to start beside a running server that is older than the previous release", async () => {
   const store = new MemoryStore({ clock });
   await write(store, put(pulseKey("alive"), ""));
-  const beside = (version: string, pulse?: string) =>
-    assertMayServeBeside(store, [{ name: "s2", version, pulse } as ServerRecord]);
-  await beside("0.10.0", "alive");
-  await beside("0.9.0", "killed");
+  const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs);
+  await write(store, { ...put(pulseKey("stopped"), ""), lease });
+  async function beside(version: string, pulse?: string) {
+    const others = () => [{ name: "s2", version, pulse } as ServerRecord];
+    const refusal = assertMayServeBeside(store, clock, others).catch(String);
+    for (let step = 0; step < 4; step++) await clock.advance(pulseLimits.pulseTtlMs);
+    return refusal;
+  }
+  expect(await beside("0.9.0", "stopped")).toBeUndefined();
+  expect(await beside("0.9.0", "killed")).toBeUndefined();
+  expect(await beside("0.10.0", "alive")).toBeUndefined();
   for (const pulse of ["alive", undefined])
-    await expect(beside("0.9.0", pulse)).rejects.toThrow(/s2 \(0\.9\.0\); stop Heddle on all hosts/);
+    expect(await beside("0.9.0", pulse)).toMatch(/s2 \(0\.9\.0\); stop Heddle on all hosts/);
 });

@@ -6,7 +6,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import { describeRelease, levelOf, refusalBelow, releaseAt } from "../../control/index.ts";
-import { pulseKey, type ServerRecord } from "../../registry/index.ts";
+import { pulseKey, pulseLimits, type ServerRecord } from "../../registry/index.ts";
 import {
   levelIn,
   levelKey,
@@ -105,13 +105,17 @@ export class FabricLevel {
 }
 
 /**
- * Servers meet only in the store, so the one that starts must refuse. The record of a killed server outlasts its pulse by
- * minutes. @throws CONTROL_PROTOCOL
+ * Servers meet only in the store, so the one that starts must refuse. It first lets the pulses of stopped servers end, because
+ * etcd renews all leases at its own start. @throws CONTROL_PROTOCOL
  */
-export async function assertMayServeBeside(store: Store, others: readonly ServerRecord[]): Promise<void> {
-  const old: ServerRecord[] = [];
-  for (const server of others.filter(({ version }) => levelOf(version) < levels.previous))
-    if (server.pulse === undefined || (await readKeys(store, [pulseKey(server.pulse)]))[0]) old.push(server);
+export async function assertMayServeBeside(
+  store: Store,
+  clock: Clock,
+  others: () => readonly ServerRecord[],
+): Promise<void> {
+  if ((await runningOldServers(store, others())).length === 0) return;
+  await clock.sleep(2 * pulseLimits.pulseTtlMs);
+  const old = await runningOldServers(store, others());
   if (old.length === 0) return;
   const previous = releaseAt(levels.previous);
   throw new FabricError(
@@ -121,6 +125,14 @@ export async function assertMayServeBeside(store: Store, others: readonly Server
       fix: `stop Heddle on all hosts before you start this release, or upgrade all hosts to ${previous} first`,
     },
   );
+}
+
+/** The record of a killed server outlasts its pulse by minutes. */
+async function runningOldServers(store: Store, servers: readonly ServerRecord[]): Promise<ServerRecord[]> {
+  const old: ServerRecord[] = [];
+  for (const server of servers.filter(({ version }) => levelOf(version) < levels.previous))
+    if (server.pulse === undefined || (await readKeys(store, [pulseKey(server.pulse)]))[0]) old.push(server);
+  return old;
 }
 
 /** For example "h1 (0.10.0), h2 (0.9.0)". */

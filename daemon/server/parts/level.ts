@@ -9,7 +9,8 @@ export const levelPart = serverPart({
   needs: { storage: storePart, catalog: registryPart },
   async open({ options, clock, teardown }, { storage: { store, shared }, catalog: { registry } }) {
     const self = options.node ?? serverName();
-    await assertMayServeBeside(store, shared ? registry.servers().filter(({ name }) => name !== self) : []);
+    const others = () => registry.servers().filter(({ name }) => name !== self);
+    if (shared) await assertMayServeBeside(store, clock, others);
     const level = await FabricLevel.open(store, clock);
     teardown.add("level", () => level.close());
     return { value: level };

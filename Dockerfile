@@ -1,8 +1,8 @@
 # Heddle with nft, BIRD and etcd, plus a load balancer and curl for the demo in docker-compose.yml. The fast path reads the
 # rules of Docker and kube-proxy with iptables. Tools and packages that the base image already has are not fetched, so a
 # complete base image builds offline.
-ARG BASE=node:24-bookworm-slim
-ARG GO_BASE=golang:1.26-bookworm
+ARG BASE=node:26-bookworm-slim
+ARG GO_BASE=golang:1.27-bookworm
 
 FROM ${GO_BASE} AS etcd
 COPY packaging/etcd /src

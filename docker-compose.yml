@@ -39,8 +39,8 @@ services:
     build:
       context: .
       args:
-        BASE: ${HEDDLE_BASE:-node:24-bookworm-slim}
-        GO_BASE: ${HEDDLE_GO_BASE:-golang:1.26-bookworm}
+        BASE: ${HEDDLE_BASE:-node:26-bookworm-slim}
+        GO_BASE: ${HEDDLE_GO_BASE:-golang:1.27-bookworm}
     command: ["server", "--grpc", "0.0.0.0:8502", "--insecure"]
 
   node1:

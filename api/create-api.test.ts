@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
@@ -345,7 +345,7 @@ test("no malformed request causes a crash, a hang or an internal error", async (
     ),
   });
   await fc.assert(
-    fc.asyncProperty(requests, async ({ method, route, rest, query, body }) => {
+    fc.property(requests, async ({ method, route, rest, query, body }) => {
       const text = query
         .map(([name, value]) => `${name}=${encodeURIComponent(value.toWellFormed())}`)
         .join("&");

@@ -123,7 +123,7 @@ async function writeThrough(target: BackupPath & { readonly stats: Stats }, name
 }
 
 async function writeAll(fd: number, part: Uint8Array): Promise<void> {
-  for (let at = 0; at < part.length; ) {
+  for (let at = 0; at < part.length;) {
     try {
       at += (await promisify(write)(fd, part, at)).bytesWritten;
     } catch (error) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isHostLabel } from "../base/addr/index.ts";
 import { nodeNameInFabric } from "../features/index.ts";
@@ -33,12 +33,12 @@ test("an agent has one cluster, and `up` is a node of its first one unless it sa
   expect(nodeClusterOption({ ...flags, kubernetesNode: false }, "up")).toEqual({});
 });
 
-test("every name of a Kubernetes node gives a name in the fabric, and long names stay apart", () => {
+test("every name of a Kubernetes node gives a name in the fabric, and long names stay apart", async () => {
   const name = fc.array(fc.stringMatching(/^[a-z0-9]([a-z0-9-]{0,40}[a-z0-9])?$/), {
     minLength: 1,
     maxLength: 5,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(name, (labels) => {
       const [first = "", second] = ["a", "b"].map((end) => nodeNameInFabric(labels.join(".") + end));
       return isHostLabel(first) && first !== second;

@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeHeartbeat, encodeHeartbeat } from "./heartbeat-codec.ts";
 import { AgentMessageSchema, ServerMessageSchema } from "./proto/gen/fabric_pb.ts";
@@ -13,8 +13,8 @@ test("a heartbeat with a small sequence number takes four bytes", () => {
   expect(decodeHeartbeat(Uint8Array.from(bytes))).toBe(7n);
 });
 
-test("heartbeats are encoded as by the general codec, in both directions", () => {
-  fc.assert(
+test("heartbeats are encoded as by the general codec, in both directions", async () => {
+  await fc.assert(
     fc.property(sequence, fc.constantFrom(...schemas), (number, schema) => {
       const value = {
         $typeName: "heddle.control.v1.Heartbeat" as const,
@@ -31,11 +31,11 @@ test("heartbeats are encoded as by the general codec, in both directions", () =>
   );
 });
 
-test("decoded bytes mean the same to the general codec", () => {
+test("decoded bytes mean the same to the general codec", async () => {
   const nearly = fc.array(fc.oneof(fc.constantFrom(0x12, 0x08, 0, 1, 2, 3, 0x80), fc.nat(255)), {
     maxLength: 12,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(nearly, fc.boolean(), (tail, isFramed) => {
       const bytes = Uint8Array.from(isFramed ? [0x12, tail.length, 0x08, ...tail.slice(1)] : tail);
       const number = decodeHeartbeat(bytes);

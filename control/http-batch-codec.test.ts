@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeFrame } from "../base/grpc/index.ts";
 import { controlService } from "./control-service.ts";
@@ -15,7 +15,7 @@ test("a field of a later release is left to the general codec, which skips it", 
   expect(controlService.httpBatches.requestDeserialize(message)).toMatchObject({ node: "n1", heads: "[]" });
 });
 
-test("a batch has the same bytes as with the general codec, and is read back", () => {
+test("a batch has the same bytes as with the general codec, and is read back", async () => {
   const text = fc.string({ unit: "grapheme" });
   // A length takes one more byte from each of these sizes on.
   const sizes = [0, 128, 16_384].flatMap((size) => [Math.max(0, size - 1), size]);
@@ -30,10 +30,10 @@ test("a batch has the same bytes as with the general codec, and is read back", (
     const read = decodeBatch(message);
     expect([read?.node, read?.heads, read && bodies.equals(read.bodies)]).toEqual([node, heads, true]);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test("any other bytes are left to the general codec, or are read as it reads them", () => {
+test("any other bytes are left to the general codec, or are read as it reads them", async () => {
   const bytes = fc.array(fc.constantFrom(0, 1, 2, 0x0a, 0x12, 0x1a, 0x20, 0x61));
   const property = fc.property(bytes, (bytes) => {
     const message = Buffer.from(bytes);
@@ -42,7 +42,7 @@ test("any other bytes are left to the general codec, or are read as it reads the
     const { node, heads, bodies } = fromBinary(HttpBatchSchema, message);
     expect([read.node, read.heads, [...read.bodies]]).toEqual([node, heads, [...bodies]]);
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
 test("a length that exceeds the message, or never ends, is left to the general codec", () => {

@@ -40,7 +40,7 @@ export function decodeBatch(message: Buffer): HttpBatch | undefined {
   let node = "";
   let heads = "";
   let bodies: Uint8Array = noBodies;
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const tag = message[at++];
     let length = 0;
     for (let count = 0, byte = 0x80; byte >= 0x80; count++) {

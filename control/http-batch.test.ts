@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isFabricError } from "../base/errors/index.ts";
 import { FrameReader } from "../base/grpc/index.ts";
@@ -11,7 +11,7 @@ const seed = 34;
 
 test("every head arrives once, in order and with its own body", async () => {
   const body = fc.oneof(fc.string({ unit: "binary" }), fc.uint8Array());
-  const property = fc.asyncProperty(fc.array(body, { maxLength: 200, size: "max" }), async (bodies) => {
+  const property = fc.property(fc.array(body, { maxLength: 200, size: "max" }), async (bodies) => {
     const received: unknown[] = [];
     const frames = new FrameReader(2 ** 20);
     const writer = new BatchWriter<AnswerHead>("", (frame) => {
@@ -25,7 +25,7 @@ test("every head arrives once, in order and with its own body", async () => {
   await fc.assert(property, { seed, numRuns: 30 });
 });
 
-test("any other text is read within its bodies, or refused as a fault of the protocol", () => {
+test("any other text is read within its bodies, or refused as a fault of the protocol", async () => {
   const field = fc.oneof(fc.integer({ min: -1, max: 9 }), fc.jsonValue({ maxDepth: 1 }));
   const heads = fc.oneof(fc.string(), fc.json(), fc.array(fc.array(field)).map(JSON.stringify));
   const property = fc.property(heads, (text) => {
@@ -38,5 +38,5 @@ test("any other text is read within its bodies, or refused as a fault of the pro
       }
     }
   });
-  fc.assert(property, { seed, numRuns: 1000 });
+  await fc.assert(property, { seed, numRuns: 1000 });
 });

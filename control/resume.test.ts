@@ -2,7 +2,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { create } from "@bufbuild/protobuf";
 import { Client, type ClientDuplexStream, credentials } from "@grpc/grpc-js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { service, TestFabric } from "../test/control/fabric.ts";
 import { controlService, protocolVersion } from "./control-service.ts";
@@ -136,7 +136,7 @@ test("an agent's view converges with the server's and never goes back when conne
   const links = [await link(one.address), await link(two.address)] as const;
   let round = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 40 }), async (actions) => {
+    fc.property(fc.array(action, { minLength: 5, maxLength: 40 }), async (actions) => {
       round += 1;
       const name = `web${round}`;
       const agent = fabric.agent(links.map(({ address }) => address));

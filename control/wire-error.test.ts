@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http2";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { errorCodes, FabricError } from "../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode, toHeaders } from "../base/grpc/index.ts";
@@ -35,8 +35,8 @@ describe("errors", () => {
     expect(decodeError(encodeError(long))?.fix).toBe("shorten it");
   });
 
-  test("arrive unchanged", () => {
-    fc.assert(
+  test("arrive unchanged", async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...errorCodes),
         fc.string({ unit: "grapheme", maxLength: 200 }),

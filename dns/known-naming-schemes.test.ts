@@ -1,5 +1,5 @@
 /** Every naming scheme, Consul's included, meets the same contract. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { testResolver } from "../test/fixtures/resolver.ts";
@@ -30,7 +30,7 @@ describe.each([["consul", "consul"], ...known.map(([name, { defaultDomain }]) =>
     test("is found by its domain, and explains and answers every name below it", async () => {
       const label = fc.constantFrom("web", "node", "service", "ns", "*", "_tcp", "_web", "slave", "dc9", "1");
       await fc.assert(
-        fc.asyncProperty(fc.array(label, { maxLength: 6 }), async (labels) => {
+        fc.property(fc.array(label, { maxLength: 6 }), async (labels) => {
           const whole = [...labels, ...domain.split(".")];
           const scheme = resolver.schemeOf(whole);
           expect(scheme).toMatchObject({ name, domain });

@@ -417,7 +417,7 @@ describe("hostile clients", () => {
     const frames = new FrameReader(65535);
     const ids = new Set<number>();
     const done = new Promise<void>((resolve) =>
-      socket.on("data", (chunk) => {
+      socket.on("data", (chunk: Buffer) => {
         for (const message of frames.push(chunk) ?? []) ids.add(decodeMessage(message).id);
         if (ids.size === 1000) resolve();
       }),

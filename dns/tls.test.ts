@@ -62,7 +62,7 @@ function exchange(socket: ReturnType<typeof connect>, queries: readonly Message[
   const replies: Message[] = [];
   return new Promise((resolve, reject) => {
     socket.on("error", reject);
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       for (const bytes of frames.push(chunk) ?? []) replies.push(decodeMessage(bytes));
       if (replies.length < queries.length) return;
       socket.destroy();

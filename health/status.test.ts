@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CheckStatus } from "./probes/probe.ts";
 import { initialStatus, type StatusInput, type StatusPolicy, stepStatus, wakeAtMs } from "./status.ts";
@@ -62,8 +62,8 @@ describe("thresholds", () => {
     expect(run({ ...base, ...policy }, initial, results)).toEqual(expected);
   });
 
-  test("is critical after N consecutive failures, until M consecutive successes; the counters start full", () => {
-    fc.assert(
+  test("is critical after N consecutive failures, until M consecutive successes; the counters start full", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 4 }),
         fc.integer({ min: 1, max: 4 }),
@@ -170,7 +170,7 @@ describe("deregistration", () => {
   });
 });
 
-test("never reports the same status and output twice in a row", () => {
+test("never reports the same status and output twice in a row", async () => {
   const input = fc.oneof(
     fc.record({
       kind: fc.constant("result" as const),
@@ -184,7 +184,7 @@ test("never reports the same status and output twice in a row", () => {
     }),
     fc.record({ kind: fc.constant("tick" as const) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(input, fc.nat(40_000))), (inputs) => {
       const policy = { ...base, failuresBeforeWarning: 2, failuresBeforeCritical: 3, ttlMs: 30_000 };
       let state = initialStatus(policy, c, 0);

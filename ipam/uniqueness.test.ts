@@ -4,7 +4,7 @@
  * faster or slower than the server's. At every store transaction and every journal write, anything else may
  * happen first.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
@@ -322,7 +322,7 @@ class Fabric {
     void this.authority.reclaimTick();
     await this.settle(30);
     machine.isPartitioned = true;
-    for (let passed = 0; passed < ms; ) {
+    for (let passed = 0; passed < ms;) {
       const stepMs = passed < 95_000 ? 5_000 : 1_000;
       passed += stepMs;
       await this.advance(stepMs);
@@ -491,7 +491,7 @@ test("no two live containers ever hold the same address", async () => {
   const numRuns = 300;
   let allocated = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.scheduler(),
       fc.tuple(...Array.from({ length: nodeCount }, () => fc.double({ min: 0.97, max: 1.03, noNaN: true }))),
       fc.constantFrom("10.9.0.0/29", "10.9.0.0/30"),

@@ -14,7 +14,7 @@ export interface PackageOptions {
   readonly fast: boolean;
 }
 
-/** Returns the file. Node is linked to glibc and libstdc++, which every Debian has. */
+/** Returns the file. Node is linked to glibc, libstdc++ and libatomic. */
 export async function buildDebian(
   root: string,
   architecture: Architecture,
@@ -62,7 +62,7 @@ Version: ${version}
 Architecture: ${architecture}
 Maintainer: Heddle contributors <root@localhost>
 Installed-Size: ${installedKiB}
-Depends: libc6 (>= 2.28), libstdc++6 (>= 5), nftables, netbase
+Depends: libc6 (>= 2.28), libstdc++6 (>= 7), libatomic1, nftables, netbase
 Suggests: bird2, heddle-etcd
 Section: net
 Priority: optional

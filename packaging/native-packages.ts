@@ -38,7 +38,7 @@ export async function withNativePackages<T>(
   }
 }
 
-/** Writes a project with only these packages. Its lock file omits their architecture, because npm 9 has no `--cpu`. */
+/** Writes a project with only these packages. Its lock file omits their architecture, so that npm installs them on any host. */
 function writeProject(root: string, directory: string, names: readonly string[]): void {
   const lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   const dependencies: Record<string, string> = {};

@@ -61,7 +61,7 @@ Release: 1
 Summary: Container networking and service discovery
 License: ${manifest.license}
 AutoReqProv: no
-Requires: nftables
+Requires: nftables, libatomic
 Suggests: bird
 Suggests: heddle-etcd
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatGoDuration, parseGoDuration } from "./go-duration.ts";
 
@@ -27,8 +27,8 @@ describe("parseGoDuration()", () => {
     },
   );
 
-  test("never throws, whatever the text", () => {
-    fc.assert(fc.property(fc.string(), (text) => void parseGoDuration(text)));
+  test("never throws, whatever the text", async () => {
+    await fc.assert(fc.property(fc.string(), (text) => void parseGoDuration(text)));
   });
 });
 
@@ -46,8 +46,8 @@ describe("formatGoDuration()", () => {
     expect(formatGoDuration(ms)).toBe(text);
   });
 
-  test("produces text that parseGoDuration() reads back", () => {
-    fc.assert(
+  test("produces text that parseGoDuration() reads back", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 10 ** 9 }), (ms) => {
         expect(parseGoDuration(formatGoDuration(ms))).toBeCloseTo(ms, 3);
       }),

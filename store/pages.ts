@@ -30,7 +30,7 @@ export async function* pages(
   prefix: string,
   options?: PageOptions,
 ): AsyncGenerator<RangeResult> {
-  for (let next: RangeOptions = { limit: pageItemsMin, ...options }; ; ) {
+  for (let next: RangeOptions = { limit: pageItemsMin, ...options }; ;) {
     const page = await store.range(prefix, next);
     yield page;
     const last = page.items.at(-1);

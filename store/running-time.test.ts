@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { runFor } from "../test/fakes/running-time.ts";
@@ -103,12 +103,12 @@ test("ten years take fewer than 1,000 marks", async () => {
   expect(time.hasLasted(revision, 3650 * dayMs)).toBe(true);
 });
 
-test("an age is never overstated, and lacks a 32nd or a second at most", () => {
+test("an age is never overstated, and lacks a 32nd or a second at most", async () => {
   const gaps = fc.array(fc.oneof(fc.nat(2000), fc.nat(dayMs), fc.nat(400 * dayMs)), {
     maxLength: 200,
     size: "max",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(gaps, (gapsMs) => {
       let nowMs = 0;
       const time = new RunningTime(

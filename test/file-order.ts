@@ -5,7 +5,7 @@ type SecondsOf<File> = (file: File) => number;
 export function longBesideShort<File>(longestFirst: readonly File[], secondsOf: SecondsOf<File>): File[] {
   const rest = [...longestFirst];
   const mixed: File[] = [];
-  for (let leadSeconds = 0; rest.length > 0; ) {
+  for (let leadSeconds = 0; rest.length > 0;) {
     const [next] = rest.splice(leadSeconds > 0 ? -1 : 0, 1) as [File];
     leadSeconds += leadSeconds > 0 ? -secondsOf(next) : secondsOf(next);
     mixed.push(next);

@@ -1,5 +1,5 @@
 /** Runs before each test file, and gives its property tests the seed of the run. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { seed } from "./seed.ts";
 
 fc.configureGlobal({ seed });

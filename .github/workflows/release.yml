@@ -33,6 +33,9 @@ jobs:
           go-version-file: packaging/etcd/go.mod
           cache: false
       - run: sudo apt-get update && sudo apt-get install --yes rpm
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: npm ci
       - run: npm run release -- --tag "$GITHUB_REF_NAME" --arch ${{ matrix.arch }} --part packages --part image
       - uses: actions/upload-artifact@v7
@@ -52,6 +55,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: npm ci
       - uses: actions/download-artifact@v7
         with:
@@ -85,6 +91,9 @@ jobs:
           persist-credentials: false
       - id: pages
         uses: actions/configure-pages@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: npm ci
       - run: npm run site -- --base "$BASE" --source "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         env:

@@ -33,7 +33,7 @@ jobs:
         if: matrix.system == 'debian'
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git npm sudo
+          apt-get install --yes --no-install-recommends bzip2 ca-certificates curl git libatomic1 sudo
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install the keys of the Debian systems that tests boot
         if: matrix.system == 'ubuntu'
@@ -55,6 +55,9 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: npm ci
       - if: matrix.tier == 'check'
         run: sudo env "PATH=$PATH" npm run check

@@ -58,7 +58,7 @@ export class ListBody implements ByteStream {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    for (let start = 0; start < this.#count; ) {
+    for (let start = 0; start < this.#count;) {
       await turn(this);
       const { bytes, end } = start === 0 ? this.#first : this.#part(start);
       start = end;

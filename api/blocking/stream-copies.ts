@@ -40,7 +40,7 @@ export async function copiesOf(source: ByteStream, count: number): Promise<(Uint
 
 async function nextLink(chunks: AsyncIterator<Uint8Array>): Promise<Link> {
   const gathered: Uint8Array[] = [];
-  for (let bytes = 0; bytes < fanoutLimits.partBytes; ) {
+  for (let bytes = 0; bytes < fanoutLimits.partBytes;) {
     const { done, value } = await chunks.next();
     if (done) return { bytes: Buffer.concat(gathered), isLast: true };
     gathered.push(value);

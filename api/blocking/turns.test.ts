@@ -22,7 +22,7 @@ describe("turn()", () => {
     let done = 0;
     const steps = [1, 2].map(async () => {
       await turn("slow");
-      for (const endMs = performance.now() + fanoutLimits.turnMs; performance.now() <= endMs; )
+      for (const endMs = performance.now() + fanoutLimits.turnMs; performance.now() <= endMs;)
         await Promise.resolve();
       done++;
     });

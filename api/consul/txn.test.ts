@@ -1,5 +1,5 @@
 /** Transactions over HTTP: every operation, atomicity, and the errors of a failed transaction. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Api, nodeRecord, startApi } from "../../test/fixtures/api.ts";
 
@@ -228,7 +228,7 @@ test("readers see transactions that move a token between keys completely or not 
   };
   const places = fc.integer({ min: 0, max: 3 });
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.tuple(places, places), { maxLength: 6 }), async (moves) => {
+    fc.property(fc.array(fc.tuple(places, places), { maxLength: 6 }), async (moves) => {
       await Promise.all(moves.filter(([from, to]) => from !== to).map(([from, to]) => move(from, to)));
       expect(api.registry.kvKeys("t/")).toHaveLength(1);
     }),

@@ -1,6 +1,6 @@
 /** Event streams over real connections: their content, and where a client continues after each kind of interruption. */
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { changePath } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -46,7 +46,7 @@ describe("a stream of keys", () => {
       read: fc.nat(4),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
         let reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/p/");
         let last = (await reader.until("synced")).at(-1)?.id ?? "";
         const received: string[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Query } from "./query.ts";
 
@@ -7,7 +7,7 @@ test("a parameter is found by its decoded name, and not as a part of another", (
   expect([query.has("stale"), query.has("near"), query.all("tag")]).toEqual([true, false, ["near", "b"]]);
 });
 
-test("every name has the values that URLSearchParams finds", () => {
+test("every name has the values that URLSearchParams finds", async () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", "=", "&", "+", "%61", "%", "?") });
   const name = fc.string({ unit: fc.constantFrom("a", "b", " "), maxLength: 2 });
   const property = fc.property(text, name, (text, name) => {
@@ -17,5 +17,5 @@ test("every name has the values that URLSearchParams finds", () => {
     expect(query.get(name)).toBe(reference.get(name) ?? "");
     expect(query.all(name)).toEqual(reference.getAll(name));
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });

@@ -1,5 +1,5 @@
 import { BlockList } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import ipaddr from "ipaddr.js";
 import { describe, expect, test } from "vitest";
 import {
@@ -72,8 +72,8 @@ describe("parseCidr()", () => {
     expect(() => parseCidr("10.1.2.3/16")).toThrow("write 10.1.0.0/16");
   });
 
-  test("parses its own output and rejects bits set beyond the prefix", () => {
-    fc.assert(
+  test("parses its own output and rejects bits set beyond the prefix", async () => {
+    await fc.assert(
       fc.property(ip, fc.nat(128), (ip, prefix) => {
         fc.pre(prefix <= familyBits(familyOf(ip)));
         const block = cidrFromIp(ip, prefix);
@@ -114,8 +114,8 @@ describe("parseCidr()", () => {
     expect(() => parseCidr(text)).toThrow(invalid);
   });
 
-  test("rejects any invalid text with its own error code", () => {
-    fc.assert(
+  test("rejects any invalid text with its own error code", async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),
@@ -134,8 +134,8 @@ describe("parseCidr()", () => {
 });
 
 describe("a block", () => {
-  test("has the first and last address that ipaddr.js computes", () => {
-    fc.assert(
+  test("has the first and last address that ipaddr.js computes", async () => {
+    await fc.assert(
       fc.property(cidr, (cidr) => {
         const reference = cidrFamily(cidr) === 4 ? ipaddr.IPv4 : ipaddr.IPv6;
         expect(parseIp(reference.networkAddressFromCIDR(cidr).toString())).toBe(cidrFirst(cidr));
@@ -146,8 +146,8 @@ describe("a block", () => {
     );
   });
 
-  test("contains the addresses that node:net's BlockList and ipaddr.js say it contains", () => {
-    fc.assert(
+  test("contains the addresses that node:net's BlockList and ipaddr.js say it contains", async () => {
+    await fc.assert(
       fc.property(close, ([cidr, ip]) => {
         const [address, prefix] = ipaddr.parseCIDR(cidr);
         const parsed = ipaddr.parse(ip);
@@ -164,8 +164,8 @@ describe("a block", () => {
     );
   });
 
-  test("numbers its addresses: cidrNth() counts from the first one and rejects offsets outside the block", () => {
-    fc.assert(
+  test("numbers its addresses: cidrNth() counts from the first one and rejects offsets outside the block", async () => {
+    await fc.assert(
       fc.property(close, ([cidr, ip]) => {
         if (cidrContains(cidr, ip))
           expect(cidrNth(cidr, ipToBigInt(ip) - ipToBigInt(cidrFirst(cidr)))).toBe(ip);
@@ -176,12 +176,12 @@ describe("a block", () => {
     );
   });
 
-  test("contains another block exactly when it contains its first and last address, and overlaps when it contains either", () => {
+  test("contains another block exactly when it contains its first and last address, and overlaps when it contains either", async () => {
     const pair = fc.oneof(
       fc.tuple(cidr, cidr),
       family.chain((family) => fc.tuple(cidrOf(family), cidrOf(family))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(pair, ([a, b]) => {
         const contains = cidrContains(a, cidrFirst(b)) && cidrContains(a, cidrLast(b));
         expect(cidrContainsCidr(a, b)).toBe(contains);
@@ -196,8 +196,8 @@ describe("a block", () => {
     );
   });
 
-  test("of one address is a host block", () => {
-    fc.assert(
+  test("of one address is a host block", async () => {
+    await fc.assert(
       fc.property(ip, (ip) => {
         const block = hostCidr(ip);
         expect([cidrFirst(block), cidrLast(block), addressCount(block), parseCidr(block)]).toEqual([
@@ -219,8 +219,8 @@ describe("a block", () => {
 });
 
 describe("subnets", () => {
-  test("divide a block into equal blocks without gap or overlap", () => {
-    fc.assert(
+  test("divide a block into equal blocks without gap or overlap", async () => {
+    await fc.assert(
       fc.property(cidr, fc.nat(6), (cidr, extraBits) => {
         const prefix = Math.min(cidrPrefix(cidr) + extraBits, familyBits(cidrFamily(cidr)));
         const blocks = [...subnets(cidr, prefix)];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Fqdn, fqdnLabels, ipFromBytes, isHostLabel, parseFqdn, parseIp, reverseName } from "./index.ts";
 
@@ -21,8 +21,8 @@ describe("parseFqdn()", () => {
     expect(() => parseFqdn("web..consul")).toThrow(invalid);
   });
 
-  test("converts to lower case, drops one trailing dot and parses its own output", () => {
-    fc.assert(
+  test("converts to lower case, drops one trailing dot and parses its own output", async () => {
+    await fc.assert(
       fc.property(name, fc.boolean(), (text, dot) => {
         const fqdn = parseFqdn(dot ? `${text}.` : text);
         expect(fqdn).toBe(text.toLowerCase());
@@ -32,13 +32,13 @@ describe("parseFqdn()", () => {
     );
   });
 
-  test("returns only names that DNS can carry and rejects the rest with its own error code", () => {
+  test("returns only names that DNS can carry and rejects the rest with its own error code", async () => {
     const text = fc.oneof(
       fc.string(),
       fc.string({ unit: "binary" }),
       fc.array(label, { maxLength: 8 }).map((l) => l.join(".")),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, (text) => {
         let fqdn: Fqdn;
         try {
@@ -92,12 +92,12 @@ describe("names", () => {
     expect(isHostLabel(text)).toBe(expected);
   });
 
-  test("of reverse zones hold each byte or nibble, last first", () => {
+  test("of reverse zones hold each byte or nibble, last first", async () => {
     expect(reverseName(parseIp("192.0.2.5"))).toBe("5.2.0.192.in-addr.arpa");
     expect(reverseName(parseIp("2001:db8::567:89ab"))).toBe(
       "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
         const name = reverseName(ipFromBytes(bytes));
         expect(parseFqdn(name)).toBe(name);

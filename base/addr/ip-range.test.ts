@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { addressCount, cidrContains } from "./cidr.ts";
 import { ipFromBigInt } from "./ip.ts";
@@ -27,9 +27,9 @@ test.each([
   );
 });
 
-test("a range survives printing, and its CIDRs cover exactly its addresses", () => {
+test("a range survives printing, and its CIDRs cover exactly its addresses", async () => {
   const number = fc.bigInt(0n, 600n);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(4 as const, 6 as const),
       number,

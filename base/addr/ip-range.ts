@@ -59,7 +59,7 @@ export function rangeCidrs({ first, last }: IpRange): readonly Cidr[] {
   const family = familyOf(first);
   const end = ipToBigInt(last) + 1n;
   const cidrs: Cidr[] = [];
-  for (let at = ipToBigInt(first); at < end; ) {
+  for (let at = ipToBigInt(first); at < end;) {
     let bits = 0n;
     while (at % (2n << bits) === 0n && at + (2n << bits) <= end) bits++;
     cidrs.push(cidrFromIp(ipFromBigInt(family, at), familyBits(family) - Number(bits)));

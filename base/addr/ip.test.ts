@@ -1,5 +1,5 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import ipaddr from "ipaddr.js";
 import { describe, expect, test } from "vitest";
 import {
@@ -84,8 +84,8 @@ describe("parseIp()", () => {
     expect(() => parseIp("10.0.0.300")).toThrow(expect.objectContaining({ code: "ADDR_INVALID_IP" }));
   });
 
-  test("accepts exactly the texts that Node accepts, except zones", () => {
-    fc.assert(
+  test("accepts exactly the texts that Node accepts, except zones", async () => {
+    await fc.assert(
       fc.property(nearly, (text) => {
         expect(isIp(text), text).toBe(isIP(text) !== 0 && !text.includes("%"));
       }),
@@ -93,8 +93,8 @@ describe("parseIp()", () => {
     );
   });
 
-  test("returns the same bytes as ipaddr.js and the URL standard", () => {
-    fc.assert(
+  test("returns the same bytes as ipaddr.js and the URL standard", async () => {
+    await fc.assert(
       fc.property(nearly, (text) => {
         fc.pre(isIp(text));
         // ipaddr.js 2.5 reads ::1.2.3.4 as ::ffff:1.2.3.4. Node's URL writes hex groups, which ipaddr.js reads
@@ -106,8 +106,8 @@ describe("parseIp()", () => {
     );
   });
 
-  test("throws ADDR_INVALID_IP for any other text and quotes only its beginning", () => {
-    fc.assert(
+  test("throws ADDR_INVALID_IP for any other text and quotes only its beginning", async () => {
+    await fc.assert(
       fc.property(nearly, (text) => {
         fc.pre(!isIp(text));
         for (const parse of [parseIp, parseIpv4, parseIpv6]) {
@@ -168,8 +168,8 @@ describe("parseIp()", () => {
 });
 
 describe("canonical text", () => {
-  test("equals the output of the WHATWG URL standard, except for dotted quads of mapped addresses", () => {
-    fc.assert(
+  test("equals the output of the WHATWG URL standard, except for dotted quads of mapped addresses", async () => {
+    await fc.assert(
       fc.property(ip, (ip) => {
         const host = new URL(familyOf(ip) === 4 ? `http://${ip}/` : `http://[${ip}]/`).hostname;
         if (ip.startsWith("::ffff:") && ip.includes(".")) expect(parseIp(host.slice(1, -1))).toBe(ip);
@@ -179,8 +179,8 @@ describe("canonical text", () => {
     );
   });
 
-  test("is unique per address: every notation of an address parses to it", () => {
-    fc.assert(
+  test("is unique per address: every notation of an address parses to it", async () => {
+    await fc.assert(
       fc.property(ip, (ip) => {
         const parsed = ipaddr.parse(ip);
         const notations = [ip, ip.toUpperCase(), parsed.toNormalizedString()];
@@ -196,8 +196,8 @@ describe("canonical text", () => {
 });
 
 describe("address functions", () => {
-  test("convert back and forth without loss", () => {
-    fc.assert(
+  test("convert back and forth without loss", async () => {
+    await fc.assert(
       fc.property(ip, (ip) => {
         expect(ipFromBytes(ipToBytes(ip))).toBe(ip);
         expect(ipFromBigInt(familyOf(ip), ipToBigInt(ip))).toBe(ip);
@@ -211,8 +211,8 @@ describe("address functions", () => {
     );
   });
 
-  test("add like numbers and reject results beyond either end of the family", () => {
-    fc.assert(
+  test("add like numbers and reject results beyond either end of the family", async () => {
+    await fc.assert(
       fc.property(
         ip,
         fc.bigInt({ min: -(1n << 130n), max: 1n << 130n }),
@@ -239,8 +239,8 @@ describe("address functions", () => {
     );
   });
 
-  test("order by family, then by number", () => {
-    fc.assert(
+  test("order by family, then by number", async () => {
+    await fc.assert(
       fc.property(ip, ip, (a, b) => {
         const [left, right] = [a, b].map((ip) => ipToBigInt(ip) + (familyOf(ip) === 6 ? 1n << 128n : 0n)) as [
           bigint,
@@ -252,7 +252,7 @@ describe("address functions", () => {
     );
   });
 
-  test("recognise link-local and loopback addresses", () => {
+  test("recognise link-local and loopback addresses", async () => {
     const linkLocal = new BlockList();
     linkLocal.addSubnet("169.254.0.0", 16);
     linkLocal.addSubnet("fe80::", 10, "ipv6");
@@ -277,7 +277,7 @@ describe("address functions", () => {
       "::2",
       "127::1",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(ip, near.map(parseIp)), (ip) => {
         const type = familyOf(ip) === 4 ? "ipv4" : "ipv6";
         // BlockList treats a mapped address as IPv4; here the two are different addresses.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isLinkLocal, linkLocalFromMac, macFromBytes, macToBytes, parseMac, privateMac } from "./index.ts";
 
@@ -10,8 +10,8 @@ describe("Mac", () => {
     expect(parseMac("02-42-AC-11-00-02")).toBe("02:42:ac:11:00:02");
   });
 
-  test("has one canonical text: every notation of an address parses to it", () => {
-    fc.assert(
+  test("has one canonical text: every notation of an address parses to it", async () => {
+    await fc.assert(
       fc.property(six, (bytes) => {
         const mac = macFromBytes(bytes);
         for (const text of [mac, mac.toUpperCase(), mac.replaceAll(":", "-")])
@@ -37,8 +37,8 @@ describe("Mac", () => {
     expect(() => parseMac(text)).toThrow(invalid);
   });
 
-  test("generated from random bytes is always unicast and locally administered", () => {
-    fc.assert(
+  test("generated from random bytes is always unicast and locally administered", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 6, maxLength: 32 }), (bytes) => {
         const before = Uint8Array.from(bytes);
         const mac = macToBytes(privateMac(bytes));
@@ -50,8 +50,8 @@ describe("Mac", () => {
     expect(() => privateMac(new Uint8Array(5))).toThrow(invalid);
   });
 
-  test("produces the link-local address of RFC 4291 appendix A", () => {
+  test("produces the link-local address of RFC 4291 appendix A", async () => {
     expect(linkLocalFromMac(parseMac("34:56:78:9a:bc:de"))).toBe("fe80::3656:78ff:fe9a:bcde");
-    fc.assert(fc.property(six, (bytes) => isLinkLocal(linkLocalFromMac(macFromBytes(bytes)))));
+    await fc.assert(fc.property(six, (bytes) => isLinkLocal(linkLocalFromMac(macFromBytes(bytes)))));
   });
 });

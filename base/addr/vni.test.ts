@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseVni, vniMax } from "./index.ts";
 
@@ -8,8 +8,8 @@ test("parseVni() returns the number of a VXLAN network", () => {
   expect(parseVni("4096")).toBe(4096);
 });
 
-test("parseVni() accepts 1 to 2^24 - 1 as a number or decimal text", () => {
-  fc.assert(
+test("parseVni() accepts 1 to 2^24 - 1 as a number or decimal text", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: vniMax }), (vni) => {
       expect(parseVni(vni)).toBe(vni);
       expect(parseVni(`${vni}`)).toBe(vni);

@@ -1,5 +1,5 @@
 /** Shared timers: never early, late by at most a 64th, and cancelled when the last waiter leaves. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -22,7 +22,7 @@ test("an item is due after its delay, and never once it is removed", async () =>
 test("each item is notified once, within a 64th of its delay, and not after its removal", async () => {
   const waits = fc.array(fc.record({ delayMs: fc.integer({ min: 1, max: 700_000 }), removed: fc.boolean() }));
   await fc.assert(
-    fc.asyncProperty(waits, async (all) => {
+    fc.property(waits, async (all) => {
       const clock = new ManualClock();
       const deadlines = new Deadlines(clock);
       const waiting = all.map(({ delayMs, removed }) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { suspendAwareMs } from "./monotonic.ts";
 
@@ -70,12 +70,12 @@ describe("suspendAwareMs()", () => {
     expect(bootReads() - before).toBeLessThanOrEqual(11);
   });
 
-  test("never goes back, and follows the boot clock within rounding", () => {
+  test("never goes back, and follows the boot clock within rounding", async () => {
     const step = fc.record({
       kind: fc.constantFrom("run", "suspend", "jumpWall" as const),
       ms: fc.integer({ min: -100_000, max: 100_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const clock = host();
         let last = clock.monotonicMs();

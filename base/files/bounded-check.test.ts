@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as z from "zod";
 import { checkBounded } from "./bounded-check.ts";
@@ -20,10 +20,10 @@ test("a large value is not checked beyond its first mistake", () => {
   expect(checked).toBe(2);
 });
 
-test("the result is that of zod, with some of its mistakes", () => {
+test("the result is that of zod, with some of its mistakes", async () => {
   const schema = z.array(z.strictObject({ ports: z.array(z.int().min(1)) })).min(1);
   const ports = fc.array(fc.nat(300), { maxLength: 100, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.record({ ports }), { maxLength: 2 }), (value) => {
       const { data, issues = [] } = checkBounded(schema, value);
       const reference = schema.safeParse(value);

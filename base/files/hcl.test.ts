@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FabricError } from "../errors/index.ts";
 import { type HclValue, isHclBody, parseHcl } from "./hcl.ts";
@@ -83,9 +83,9 @@ describe("a mistake is reported with its line and cause", () => {
   });
 });
 
-test("every JSON object has the value that JSON.parse returns", () => {
+test("every JSON object has the value that JSON.parse returns", async () => {
   const deep = { ...options, depthMax: 100 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(fc.string({ unit: "binary" }), fc.jsonValue({ maxDepth: 3 })), (value) => {
       const text = JSON.stringify(value, null, 2);
       expect(plain(parseHcl(text, deep))).toEqual(JSON.parse(text));
@@ -93,7 +93,7 @@ test("every JSON object has the value that JSON.parse returns", () => {
   );
 });
 
-test("any text is parsed or refused with a line", () => {
+test("any text is parsed or refused with a line", async () => {
   const piece = fc.constantFrom(
     ...'{}[]=:,"\\#\n ',
     "//",
@@ -107,7 +107,7 @@ test("any text is parsed or refused with a line", () => {
     "-",
     "é",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
       try {
         parsed(pieces.join(""));

@@ -196,7 +196,7 @@ function hereDocument(
   const isIndented = opening.startsWith("<<-");
   const end = opening.slice(isIndented ? 3 : 2).trimEnd();
   const lines: string[] = [];
-  for (let at = from; at < text.length; ) {
+  for (let at = from; at < text.length;) {
     const next = text.indexOf("\n", at);
     const line = text.slice(at, next < 0 ? text.length : next);
     if (line.trim() === end) {

@@ -50,7 +50,7 @@ export function readBytes(what: string, path: string, bytesMax = textBytesMax): 
     const file = openSync(path, "r");
     try {
       const parts: Buffer[] = [];
-      for (let bytes = 0; bytes <= bytesMax; ) {
+      for (let bytes = 0; bytes <= bytesMax;) {
         const part = Buffer.allocUnsafe(partBytes);
         const count = readSync(file, part);
         if (count === 0) return Buffer.concat(parts);

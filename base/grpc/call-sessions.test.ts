@@ -1,11 +1,11 @@
 import { once } from "node:events";
-import { type ClientHttp2Session, connect, createServer } from "node:http2";
+import { type ClientHttp2Session, connect, createServer, type ServerHttp2Stream } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { listen } from "../../test/fixtures/listen.ts";
 import { CallSessions } from "./call-sessions.ts";
 
 async function opened() {
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => undefined).respond();
     stream.pipe(stream);
   });

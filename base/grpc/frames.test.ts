@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeFrame, FrameReader } from "./frames.ts";
 
@@ -8,9 +8,9 @@ test("a frame is a compression flag, a 32-bit length and the message", () => {
   expect(new FrameReader(40).read(frame)).toEqual([Buffer.of(7, 8)]);
 });
 
-test("messages are read as written, however the bytes are split into chunks", () => {
+test("messages are read as written, however the bytes are split into chunks", async () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(fc.integer({ min: 1, max: 23 }), { minLength: 1 }), (sent, cuts) => {
       const bytes = Buffer.concat(sent.map(encodeFrame));
       const reader = new FrameReader(40);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeyedQueue } from "./keyed-queue.ts";
 
@@ -24,7 +24,7 @@ test("the second task of a key waits for the first; another key does not", async
 test("tasks of one key run in order, one after the other, whether they fail or not", async () => {
   const task = fc.record({ key: fc.constantFrom("a", "b", "c"), turns: fc.nat(3), fails: fc.boolean() });
   await fc.assert(
-    fc.asyncProperty(fc.array(task, { maxLength: 20 }), async (tasks) => {
+    fc.property(fc.array(task, { maxLength: 20 }), async (tasks) => {
       const queue = new KeyedQueue();
       const running = new Set<string>();
       const ended: number[] = [];

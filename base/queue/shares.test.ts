@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { limitedClients, limitedShownMs, noteLimited, Shares } from "./index.ts";
@@ -33,9 +33,9 @@ test("urgent work of the largest client leaves spare places to the others", () =
   expect(shares.enter("b")).toBe(true);
 });
 
-test("the total never exceeds the limit and its spare places, and nothing is refused below the limit", () => {
+test("the total never exceeds the limit and its spare places, and nothing is refused below the limit", async () => {
   const step = fc.tuple(fc.constantFrom("a", "a", "a", "b", "c"), fc.nat(3), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 50, maxLength: 200 }), (steps) => {
       const held = new Map<number, readonly [client: string, item: number | undefined]>();
       const shares = new Shares<number>({ max: 6, spare: 3, displace: (id) => held.delete(id) });

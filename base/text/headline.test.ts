@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { splitHeadline } from "./headline.ts";
 
@@ -15,12 +15,12 @@ test.each([
   expect(splitHeadline(summary, within(24))).toEqual(expected);
 });
 
-test("a headline fits, and no word is lost", () => {
+test("a headline fits, and no word is lost", async () => {
   const words = fc.array(fc.constantFrom("a", "node;", "h2:", "(x;", "y)", "`", "down,", "so"), {
     size: "+1",
   });
   const lettersOf = (text: string) => text.replace(/\W/g, "");
-  fc.assert(
+  await fc.assert(
     fc.property(words, (parts) => {
       const summary = parts.join(" ");
       const { headline, details = "" } = splitHeadline(summary, within(40));

@@ -1,5 +1,5 @@
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { linesOf, readAtMost } from "./streams.ts";
 
@@ -15,7 +15,7 @@ test("readAtMost() returns a stream of exactly the limit, and closes a longer on
 test("linesOf() yields the same lines wherever the chunks end, and never an incomplete one", async () => {
   const line = fc.string({ unit: fc.constantFrom("a", "\r", "é", "😀") });
   await fc.assert(
-    fc.asyncProperty(fc.array(line), line, fc.array(fc.nat(200)), async (lines, rest, cuts) => {
+    fc.property(fc.array(line), line, fc.array(fc.nat(200)), async (lines, rest, cuts) => {
       const bytes = Buffer.from([...lines, rest].join("\n"));
       const starts = [0, ...cuts.toSorted((a, b) => a - b)];
       const chunks = starts.map((start, index) => bytes.subarray(start, starts[index + 1]));

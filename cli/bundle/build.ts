@@ -112,7 +112,7 @@ async function write(root: string, directory: string): Promise<void> {
     outdir: directory,
     bundle: true,
     platform: "node",
-    target: "node24",
+    target: "node26",
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     // V8 keeps the text of every loaded file. Names stay, for stack traces and profiles.
     minifyWhitespace: true,

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { declaredFabric } from "../../test/fixtures/declared-fabric.ts";
@@ -106,7 +106,7 @@ describe("a declaration in YAML", () => {
     );
     let accepted = 0;
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...places), pairs, async ([before, mapOf], [key, value]) => {
+      fc.property(fc.constantFrom(...places), pairs, async ([before, mapOf], [key, value]) => {
         const content = `set: a\n${before}${key}: ${value}`;
         const outcome = await read(content).catch((error: unknown) => {
           if (!isFabricError(error, "SET_INVALID")) throw error;
@@ -125,7 +125,7 @@ describe("a declaration in YAML", () => {
     const text = fc.oneof(words, fc.string({ unit: fc.constantFrom(...pieces, "\n", '"', "'", "\\") }));
     const key = words.filter((word) => word !== "__proto__");
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(key, text)), async (entries) => {
+      fc.property(fc.array(fc.tuple(key, text)), async (entries) => {
         const declaration = { set: "a", keys: Object.fromEntries(entries) };
         expect(await read(declarationText(declaration, "f.yaml"))).toEqual(declaration);
       }),

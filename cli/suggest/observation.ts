@@ -64,7 +64,7 @@ export class Observation {
     const endMs = clock.monotonicMs() + forMs;
     let labelsDueMs = clock.monotonicMs() + suggestLimits.labelsIntervalMs;
     let cursor = start;
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       await pause(clock, Math.max(0, Math.min(followIntervalMs, endMs - clock.monotonicMs())), signal);
       isLast = signal.aborted || clock.monotonicMs() >= endMs;
       try {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Flow, FlowEnd, LabelledContainer } from "../../api/index.ts";
 import { parseIp } from "../../base/addr/index.ts";
@@ -337,8 +337,8 @@ function modelOf(
   return text === "" ? [] : read(text).map(policyOf);
 }
 
-test("every seen flow is allowed, and no rule, peer, name or port can be dropped", () => {
-  fc.assert(
+test("every seen flow is allowed, and no rule, peer, name or port can be dropped", async () => {
+  await fc.assert(
     fc.property(scenes, ({ containers, flows, choice }) => {
       const policies = modelOf(containers, flows, { ...choice, admitsPortless: true });
       const connections = connectionsOf(containers, flows);
@@ -357,8 +357,8 @@ test("every seen flow is allowed, and no rule, peer, name or port can be dropped
   );
 });
 
-test("the policies select the chosen containers and their twins, and the order of the flows does not matter", () => {
-  fc.assert(
+test("the policies select the chosen containers and their twins, and the order of the flows does not matter", async () => {
+  await fc.assert(
     fc.property(scenes, ({ containers, flows, choice }) => {
       const policies = modelOf(containers, flows, choice);
       const kindOf = ({ network, labels }: LabelledContainer) =>

@@ -82,7 +82,7 @@ export function storeViewCache(store: Store): ViewCache {
     },
     async list() {
       const views: string[] = [];
-      for (let from = root; ; ) {
+      for (let from = root; ;) {
         const { items } = await store.range(root, { from, limit: 1, keysOnly: true });
         const name = items[0]?.key.slice(root.length).split("/", 1)[0];
         if (name === undefined) return views;

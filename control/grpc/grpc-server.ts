@@ -60,7 +60,7 @@ export class GrpcServer {
       }),
     );
     this.#http2.on("session", (session) => this.#begin(outliveStreams(session)));
-    this.#http2.on("stream", (stream, headers) => this.#route(stream, headers));
+    this.#http2.on("stream", (stream: ServerHttp2Stream, headers) => this.#route(stream, headers));
   }
 
   serve<In, Out>(method: ServedMethod<In, Out>, accept: (call: ServerCall<In, Out>) => void): this {

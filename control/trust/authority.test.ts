@@ -1,7 +1,7 @@
 /** The authority over time: nodes that return late, rotation, and loss. */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { followAuthorities } from "../../daemon/agent/connection/server-connection.ts";
@@ -199,7 +199,7 @@ describe("a rotation", () => {
     }
   });
 
-  test("never signs with an authority that a node does not trust, nor removes one that signed a valid certificate", () => {
+  test("never signs with an authority that a node does not trust, nor removes one that signed a valid certificate", async () => {
     const [a, b] = pems;
     const record = { fabric: "f", certificate: a, key: "" };
     const node = fc.record({
@@ -209,7 +209,7 @@ describe("a rotation", () => {
       by: fc.constantFrom(fingerprintOf(a), fingerprintOf(b)),
       believes: fc.subarray([fingerprintOf(a), fingerprintOf(b)]),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(node),
         fc.integer({ min: 0, max: 2 * dayMs }),

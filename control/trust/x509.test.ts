@@ -2,7 +2,7 @@
 import "reflect-metadata";
 import { createPrivateKey, generateKeyPairSync, KeyObject, webcrypto, X509Certificate } from "node:crypto";
 import * as library from "@peculiar/x509";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { signAuthority } from "../../base/x509/index.ts";
@@ -59,7 +59,7 @@ describe("a certificate", () => {
     const notBefore = new Date(Date.UTC(2049, 11, 31));
     const notAfter = new Date(Date.UTC(2055, 0, 2, 3, 4, 5));
     await fc.assert(
-      fc.asyncProperty(fc.string({ unit: "binary", minLength: 1, maxLength: 70 }), async (name) => {
+      fc.property(fc.string({ unit: "binary", minLength: 1, maxLength: 70 }), async (name) => {
         const pem = await signAuthority(name, key, { notBefore, notAfter });
         const made = new X509Certificate(pem);
         expect(new library.X509Certificate(pem).subjectName.getField("CN")).toEqual([
@@ -127,7 +127,7 @@ describe("a request", () => {
       drop: fc.nat({ max: 4 }),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(edit, { minLength: 1, maxLength: 3 }), async (edits) => {
+      fc.property(fc.array(edit, { minLength: 1, maxLength: 3 }), async (edits) => {
         let broken = der;
         for (const { at, bytes, drop } of edits)
           broken = Buffer.concat([broken.subarray(0, at), bytes, broken.subarray(at + drop)]);

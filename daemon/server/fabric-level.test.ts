@@ -76,7 +76,7 @@ test("a server refuses to start beside a running server that is older than the p
   const store = new MemoryStore({ clock });
   await write(store, put(pulseKey("alive"), ""));
   const { id: lease } = await store.grantLease(pulseLimits.pulseTtlMs);
-  await write(store, { ...put(pulseKey("stopped"), ""), lease });
+  await write(store, { op: "put", key: pulseKey("stopped"), value: new Uint8Array(), lease });
   async function beside(version: string, pulse?: string) {
     const others = () => [{ name: "s2", version, pulse } as ServerRecord];
     const refusal = assertMayServeBeside(store, clock, others).catch(String);

@@ -1,5 +1,5 @@
 /** Flap damping: a table of times, and properties. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -43,8 +43,8 @@ describe("the penalty", () => {
     return { record, nowMs };
   };
 
-  test("a stable instance is never suppressed for longer than suppressedMaxMs, whatever happened before", () => {
-    fc.assert(
+  test("a stable instance is never suppressed for longer than suppressedMaxMs, whatever happened before", async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const { record, nowMs } = played(all);
         expect(suppressedForMs(record, nowMs, policy)).toBeLessThanOrEqual(policy.suppressedMaxMs + 1);
@@ -60,8 +60,8 @@ describe("the penalty", () => {
     expect(suppressedForMs(record, 1000, policy)).toBeLessThanOrEqual(policy.suppressedMaxMs);
   });
 
-  test("only failures add a penalty, so an instance that never failed is never suppressed", () => {
-    fc.assert(
+  test("only failures add a penalty, so an instance that never failed is never suppressed", async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const firstUp = all.findIndex(({ up }) => up);
         const climbs = all.map((step, i) => ({ ...step, up: i >= firstUp && firstUp >= 0 }));
@@ -76,8 +76,8 @@ describe("the penalty", () => {
     );
   });
 
-  test("more frequent observations change nothing", () => {
-    fc.assert(
+  test("more frequent observations change nothing", async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(1000), (all, moreMs) => {
         const { record, nowMs } = played(all);
         const looked = observe(record, record.up, nowMs + moreMs, policy);

@@ -1,5 +1,5 @@
 /** Properties of the stable subset. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { stableSubset } from "./stable-subset.ts";
 
@@ -12,8 +12,8 @@ test("a client gets the same two of four instances each time", () => {
   expect(subset()).toEqual(subset());
 });
 
-test("the subset has the requested size, keeps the given order, and is the same for one client whatever the input order", () => {
-  fc.assert(
+test("the subset has the requested size, keeps the given order, and is the same for one client whatever the input order", async () => {
+  await fc.assert(
     fc.property(items, fc.nat(70), fc.string(), (all, count, client) => {
       const part = stableSubset(all, count, client, same);
       expect(part).toHaveLength(count === 0 ? all.length : Math.min(count, all.length));
@@ -23,8 +23,8 @@ test("the subset has the requested size, keeps the given order, and is the same 
   );
 });
 
-test("adding or removing an instance changes at most one member", () => {
-  fc.assert(
+test("adding or removing an instance changes at most one member", async () => {
+  await fc.assert(
     fc.property(items, fc.integer({ min: 1, max: 20 }), fc.string(), fc.nat(), (all, count, client, pick) => {
       const gone = all[pick % all.length];
       const before = stableSubset(all, count, client, same);

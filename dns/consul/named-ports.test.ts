@@ -1,5 +1,5 @@
 /** Names that select one of several ports. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { instance, testResolver } from "../../test/fixtures/resolver.ts";
@@ -75,7 +75,7 @@ test("a port name never returns an instance without that port, another port numb
   });
   const forms = ["%.port.web.service.consul", "_%._tcp.web.service.consul", "_web._%.service.consul"];
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(instance, { maxLength: 6 }),
       name,
       fc.constantFrom(...forms),

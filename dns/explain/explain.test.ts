@@ -1,5 +1,5 @@
 /** Explanations match the answer and give its reason. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -64,7 +64,7 @@ describe("instances", () => {
       tags: fc.subarray(["v1"]),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(state, { maxLength: 10 }),
         fc.constantFrom(0, 0.5),
         fc.constantFrom(0, 2),

@@ -1,5 +1,5 @@
 /** The ring compared with a simple list of positions, and the choice of answers to evict. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { AnswerRing, type RingBounds, unitBytes, usesBuffer } from "./answer-ring.ts";
 import { Dependents } from "./dependents.ts";
@@ -35,7 +35,7 @@ describe("the ring", () => {
     expect(take(64).evicted).toEqual([other]);
   });
 
-  test("never assigns the same space twice, respects both limits, and accepts everything that fits", () => {
+  test("never assigns the same space twice, respects both limits, and accepts everything that fits", async () => {
     const step = fc.oneof(
       {
         weight: 6,
@@ -52,7 +52,7 @@ describe("the ring", () => {
       entriesMax: fc.integer({ min: 1, max: 30 }),
       bytesMax: fc.integer({ min: 64, max: 4096 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(bounds, fc.array(step, { maxLength: 150 }), (limits, steps) => {
         const { ring, stored, take, free, use } = setUp(limits);
         for (const { kind, number } of steps) {

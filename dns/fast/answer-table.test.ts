@@ -1,5 +1,5 @@
 /** The table compared with a Map. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ipv6, parseIp } from "../../base/addr/index.ts";
 import { ClientView } from "../serve/cookie.ts";
@@ -41,7 +41,7 @@ describe("the table", () => {
     expect(said(table, encodeMessage(query))).toBeUndefined();
   });
 
-  test("contains the same entries as a Map while it grows, drops entries and is cleared", () => {
+  test("contains the same entries as a Map while it grows, drops entries and is cleared", async () => {
     const key = fc.nat(60);
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ kind: fc.constant("learn" as const), key, size: fc.nat(3) }) },
@@ -50,7 +50,7 @@ describe("the table", () => {
     );
     const keyBytes = (n: number) =>
       new Uint8Array([1, 97 + (n % 26), 1, 48 + (n >> 5), 1, 48 + (n % 7), 0, 0, 1, 0, 1]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const table = new AnswerTable(bounds, usesBuffer(bounds));
         const model = new Map<string, string>();

@@ -1,5 +1,5 @@
 /** Grouping of replies into trains, and splitting of trains. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Batch } from "./batch.ts";
 
@@ -39,8 +39,8 @@ test("successive replies to one client form a train; another client starts a new
   expect(trains(batch).map((train) => train.length)).toEqual([3, 1]);
 });
 
-test("a train has one client, equal lengths except for a shorter last reply, and less than 64 KiB", () => {
-  fc.assert(
+test("a train has one client, equal lengths except for a shorter last reply, and less than 64 KiB", async () => {
+  await fc.assert(
     fc.property(replies, (all) => {
       const counts = trains(filled(all)).map((train) => train.length);
       expect(counts.reduce((sum, count) => sum + count, 0)).toBe(all.length);
@@ -61,8 +61,8 @@ test("equal replies to one client form one train", () => {
   expect(trains(filled(new Array(20).fill({ client: 1, length: 60 }))).length).toBe(1);
 });
 
-test("after uncoupling, the remaining replies from a train on are sent one by one", () => {
-  fc.assert(
+test("after uncoupling, the remaining replies from a train on are sent one by one", async () => {
+  await fc.assert(
     fc.property(replies, fc.nat(63), (all, which) => {
       const batch = filled(all);
       const counts = trains(batch).map((train) => train.length);

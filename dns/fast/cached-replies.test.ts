@@ -1,5 +1,5 @@
 /** The fast path compared with the general path, byte by byte. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -166,7 +166,7 @@ describe("a cached response", () => {
   test("is byte for byte a rotation of the general path's reply, for any case, flags, EDNS and cookie of the query", async () => {
     const served = { A: 0, AAAA: 0, SRV: 0, cookies: 0, stale: 0, truncated: 0, fewer: 0 };
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         instances,
         fc
           .constantFrom("web.service.consul", "grpc.port.web.service.consul", "_web._grpc.service.consul")
@@ -272,9 +272,9 @@ describe("a cached response", () => {
     }
   });
 
-  test("is never sent for mutated bytes unless the general path accepts them as a query", () => {
+  test("is never sent for mutated bytes unless the general path accepts them as a query", async () => {
     const { table, query } = oneName();
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(query.length + 10), fc.integer({ min: 0, max: 255 })), { maxLength: 4 }),
         fc.nat(14),

@@ -68,7 +68,7 @@ function run(options: WorkerOptions, port: MessagePort): void {
 
   /** Continues after a partial send. A reply that the kernel refuses is lost, as on the network. */
   const send = () => {
-    for (let at = 0; at < batch.trains; ) {
+    for (let at = 0; at < batch.trains;) {
       const sent = sendmmsg(fd, batch.headersFrom(at), batch.trains - at, 0);
       if (sent > 0) {
         at += sent;

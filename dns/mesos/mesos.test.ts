@@ -1,5 +1,5 @@
 /** Mesos-DNS's names and HTTP API, as described in its documentation. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -99,12 +99,12 @@ describe("names", () => {
     expect(parseMesosName(name === "" ? [] : name.split("."))).toEqual(expected);
   });
 
-  test("every list of labels can be parsed", () => {
+  test("every list of labels can be parsed", async () => {
     const label = fc.oneof(
       fc.constantFrom("_tcp", "_udp", "_web", "slave", "leader", "master", "ns1"),
       fc.string(),
     );
-    fc.assert(fc.property(fc.array(label, { maxLength: 6 }), (labels) => void parseMesosName(labels)));
+    await fc.assert(fc.property(fc.array(label, { maxLength: 6 }), (labels) => void parseMesosName(labels)));
   });
 });
 
@@ -217,7 +217,7 @@ describe("answers", () => {
 
   test("every answer can be encoded, whatever the names of the instances are", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.record({
             node: fc.string({ minLength: 1 }),

@@ -1,5 +1,5 @@
 /** Rules for the contents of answers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -47,7 +47,7 @@ describe("health", () => {
 
   test("no answer of any type names an instance that is critical or on a node that is down", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(anyInstance, { maxLength: 12 }),
         policy,
         fc.constantFrom("A", "SRV", "ANY"),
@@ -113,7 +113,7 @@ describe("the panic threshold", () => {
 
   test("the answer names either the healthy instances or, if too few, all except those in maintenance", async () => {
     await fc.assert(
-      fc.asyncProperty(states, fc.constantFrom(0, 0.25, 0.5, 1), async (all, panicThreshold) => {
+      fc.property(states, fc.constantFrom(0, 0.25, 0.5, 1), async (all, panicThreshold) => {
         const { catalog, ask } = setUp({ health: { onlyPassing: false, panicThreshold } });
         catalog.setService(
           "web",

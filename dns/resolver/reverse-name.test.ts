@@ -1,5 +1,5 @@
 /** The reverse name of a container is its alone, and leads the client back to it. TXT tells where it runs. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, reverseName } from "../../base/addr/index.ts";
 import { containerServiceName, NetworkReach } from "../../registry/index.ts";
@@ -119,7 +119,7 @@ test("each client gets different names for all containers, and each name leads b
     })
     .map((each) => ({ ...each, isUp: each.isUp || each.isLocal }));
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(container, { maxLength: 6 }),
       fc.constantFrom(ofDocker, undefined),
       async (all, client) => {

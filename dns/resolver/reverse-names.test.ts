@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ipFromBytes, parseCidr, reverseName } from "../../base/addr/index.ts";
 import { parseReverseName, reverseZone } from "./reverse-answers.ts";
@@ -8,12 +8,12 @@ describe("reverse names", () => {
     expect(parseReverseName("7.2.0.192.in-addr.arpa".split("."))).toBe("192.0.2.7");
   });
 
-  test("return the address from which they were made", () => {
+  test("return the address from which they were made", async () => {
     const bytes = fc.oneof(
       fc.uint8Array({ minLength: 4, maxLength: 4 }),
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes.map(ipFromBytes), (ip) => {
         expect(parseReverseName(reverseName(ip).split("."))).toBe(ip);
       }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { cidrFirst, cidrFromIp, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import { clientSubnetOption } from "../wire/numbers.ts";
@@ -36,12 +36,12 @@ describe("clientSubnetOf()", () => {
     expect(clientSubnetOf(edns(...data))).toBe("malformed");
   });
 
-  test("reads every prefix that was written, and returns it in the reply", () => {
+  test("reads every prefix that was written, and returns it in the reply", async () => {
     const ip = fc.oneof(
       fc.uint8Array({ minLength: 4, maxLength: 4 }),
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(ip, fc.nat(128), fc.boolean(), (bytes, bits, tailored) => {
         const prefix = 1 + (bits % (bytes.length * 8));
         const cidr = cidrFromIp(ipFromBytes(bytes), prefix);
@@ -55,8 +55,8 @@ describe("clientSubnetOf()", () => {
     );
   });
 
-  test("never throws, whatever the bytes are", () => {
-    fc.assert(
+  test("never throws, whatever the bytes are", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 24 }), (data) => {
         expect(clientSubnetOf(edns(...data))).toBeDefined();
       }),

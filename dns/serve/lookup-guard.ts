@@ -50,7 +50,7 @@ export function readAnswer({ rcode, answers }: Pick<Message, "rcode" | "answers"
     (record) => lowerName(record.name),
   );
   const aliases: Answer["aliases"][number][] = [];
-  for (let owner = lowerName(name); ; ) {
+  for (let owner = lowerName(name); ;) {
     const owned = records.get(owner) ?? [];
     records.delete(owner);
     const alias = owned.find(({ data }) => data.kind === "CNAME");

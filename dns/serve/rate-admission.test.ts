@@ -1,5 +1,5 @@
 /** Rate limits of replies, by client and kind. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -78,8 +78,8 @@ describe("the rate limit", () => {
     expect(new Set(admission({ perSecond: 0 }).verdicts("192.0.2.1", 500))).toEqual(new Set(["send"]));
   });
 
-  test("still limits a flooded network while forged addresses fill the table", () => {
-    fc.assert(
+  test("still limits a flooded network while forged addresses fill the table", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(0xffffff), { minLength: 100, maxLength: 100 }), (clients) => {
         const { verdicts } = admission({ entriesMax: 64 });
         verdicts("192.0.2.1", 30);

@@ -1,5 +1,5 @@
 /** SkyDNS's names and records, as described in its README and in CoreDNS's etcd plugin. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Ip, parseIp, reverseName } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -47,9 +47,9 @@ describe("names", () => {
     expect(skyDnsPath(name.split("."))).toMatchObject({ path, isWild });
   });
 
-  test("the name of a key maps to that key, and matches it and all keys below", () => {
+  test("the name of a key maps to that key, and matches it and all keys below", async () => {
     const label = fc.stringMatching(/^[a-z0-9_-]{1,8}$/).filter((text) => text !== "any");
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(label, { minLength: 1, maxLength: 6 }),
         fc.array(label, { maxLength: 3 }),
@@ -75,7 +75,7 @@ describe("a record", () => {
     expect(parseSkyRecord("skydns/a", value)).toMatchObject({ ip: "10.0.0.1", port: 8080, mail: false });
   });
 
-  test("any value is either a record within the limits or ignored", () => {
+  test("any value is either a record within the limits or ignored", async () => {
     const field = fc.oneof(fc.string(), fc.integer(), fc.boolean(), fc.constant(null), fc.double());
     const names = [
       "host",
@@ -95,7 +95,7 @@ describe("a record", () => {
       fc.string(),
       fc.dictionary(fc.constantFrom(...names), field).map((each) => JSON.stringify(each)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(value, (text) => {
         const record = parseSkyRecord("skydns/a", text);
         if (!record) return;
@@ -300,7 +300,7 @@ describe("answers", () => {
     );
     const types = ["A", "AAAA", "SRV", "MX", "TXT", "CNAME", "NS", "SOA", "ANY", "PTR"] as const;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.array(part, { minLength: 1, maxLength: 3 }), value), { maxLength: 12 }),
         fc.constantFrom(...types),
         fc.constantFrom("", "a.", "b.a.", "*.", "any.a."),

@@ -1,5 +1,5 @@
 /** Stub zones: the records that define one, and servers on loopback that forward to each other. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -48,10 +48,10 @@ describe("a record below dns/stub", () => {
     expect(read(["local/skydns/k8s/ns1", server]).map(({ zone }) => zone)).toEqual(["k8s.skydns.local"]);
   });
 
-  test("never defines more zones than allowed, nor one of our own zones, whatever the keys are", () => {
+  test("never defines more zones than allowed, nor one of our own zones, whatever the keys are", async () => {
     const part = fc.constantFrom("local", "skydns", "consul", "com", "a", "b", "", " ");
     const key = fc.array(part, { maxLength: 5 }).map((parts) => parts.join("/"));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(key, fc.constantFrom(server, { host: "x" }, 1)), { maxLength: 20 }),
         (all) => {

@@ -5,7 +5,7 @@
 
 import dnsPacket from "dns-packet";
 import dns2 from "dns2";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
@@ -124,8 +124,8 @@ describe("the codec", () => {
     expect(decodeMessage(bytes)).toEqual(query);
   });
 
-  test("decodes exactly what it encoded", () => {
-    fc.assert(
+  test("decodes exactly what it encoded", async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         expect(decodeMessage(encodeMessage(original))).toEqual(original);
       }),
@@ -133,8 +133,8 @@ describe("the codec", () => {
     );
   });
 
-  test("gives every byte string of a name one text, and converts it back", () => {
-    fc.assert(
+  test("gives every byte string of a name one text, and converts it back", async () => {
+    await fc.assert(
       fc.property(fc.array(latin1(63), { maxLength: 3 }), (labels) => {
         const full = labels.filter((text) => text !== "");
         expect(nameLabels(nameFromLabels(full))).toEqual(full);
@@ -142,8 +142,8 @@ describe("the codec", () => {
     );
   });
 
-  test("omits whole records from the end, keeps OPT, and sets TC only for answers", () => {
-    fc.assert(
+  test("omits whole records from the end, keeps OPT, and sets TC only for answers", async () => {
+    await fc.assert(
       fc.property(message, fc.integer({ min: 0, max: 2000 }), (original, spare) => {
         const question = encodeMessage({ ...original, answers: [], authorities: [], additionals: [] });
         const limit = question.length + spare;
@@ -197,8 +197,8 @@ describe("public codecs", () => {
     .array(fc.stringMatching(/^[a-z0-9][a-z0-9-]{0,10}[a-z0-9]$/), { minLength: 1, maxLength: 4 })
     .map((labels) => labels.join("."));
 
-  test("dns-packet can read our messages, and we can read its messages", () => {
-    fc.assert(
+  test("dns-packet can read our messages, and we can read its messages", async () => {
+    await fc.assert(
       fc.property(
         plainName,
         plainName,
@@ -255,8 +255,8 @@ describe("public codecs", () => {
     );
   });
 
-  test("dns2 can read our messages", () => {
-    fc.assert(
+  test("dns2 can read our messages", async () => {
+    await fc.assert(
       fc.property(plainName, plainName, address(4), u16, (owner, target, v4, port) => {
         const bytes = encodeMessage({
           ...emptyMessage,
@@ -304,8 +304,10 @@ describe("hostile bytes", () => {
   const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? 10_000);
   test.each([0x9e3779b9, 0x7f4a7c15])(
     `${runs} mutated messages are refused, or can be encoded again after decoding (seed %i)`,
-    (seed) => {
-      const seeds = fc.sample(message, { numRuns: 150, seed: 7 }).map((sample) => encodeMessage(sample));
+    async (seed) => {
+      const seeds = (await fc.sample(message, { numRuns: 150, seed: 7 })).map((sample) =>
+        encodeMessage(sample),
+      );
       let state = seed;
       const random = (below: number) => {
         state = (Math.imul(state, 1664525) + 1013904223) >>> 0;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
@@ -44,11 +44,11 @@ test.each(["name", "network", "via", "endpoint", "labels"])(
   },
 );
 
-test("an accepted endpoint is one word of a file", () => {
+test("an accepted endpoint is one word of a file", async () => {
   expect(splitEndpoint("2001:db8::7")).toEqual({ host: "[2001:db8::7]" });
   expect(splitEndpoint("vpn.example.com:443")).toEqual({ host: "vpn.example.com", port: 443 });
   const text = fc.string({ unit: fc.constantFrom(..."af09:.[]%-#; \n") });
-  fc.assert(
+  await fc.assert(
     fc.property(text, (each) => /^([\w.-]+|\[[0-9a-f:.]+\])$/.test(splitEndpoint(each)?.host ?? "x")),
   );
 });

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createSecureServer, createServer } from "node:http2";
+import { createSecureServer, createServer, type ServerHttp2Stream } from "node:http2";
 import { createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -224,7 +224,7 @@ describe("gRPC", () => {
     );
     expect((await run({ kind: "grpc", port, service: "" })).output).toContain("status 12");
     const chatty = createServer();
-    chatty.on("stream", (stream) => {
+    chatty.on("stream", (stream: ServerHttp2Stream) => {
       stream.on("error", () => undefined);
       stream.respond({ ":status": 200, "content-type": "application/grpc" });
       stream.end(Buffer.alloc(100_000));

@@ -1,5 +1,5 @@
 /** Checks that a new fabric uses no range that is already in use. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBytes, parseCidr } from "../../base/addr/index.ts";
 import { drawPool, familiesToDraw, isDefaultRoute, type UsedRange } from "./pool-draw.ts";
@@ -55,11 +55,11 @@ describe("drawPool()", () => {
     expect(drawPool(routes("10.0.0.0/8", "172.16.0.0/12", "100.64.0.0/10"), first)).toBeUndefined();
   });
 
-  test("returns no pool that overlaps any route or address in use", () => {
+  test("returns no pool that overlaps any route or address in use", async () => {
     const block = fc
       .tuple(fc.constantFrom(10, 172, 100), fc.nat(255), fc.nat(255), fc.integer({ min: 0, max: 32 }))
       .map(([a, b, c, prefix]) => cidrFromIp(ipFromBytes(Uint8Array.of(a, b, c, 0)), prefix));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(block, { maxLength: 60 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),

@@ -71,7 +71,7 @@ export function blockOfIp(pool: PoolRecord, ip: Ip): Cidr {
  */
 export function* blocksFrom(pool: PoolRecord, start: bigint): Generator<Cidr> {
   const count = subnetCount(pool.cidr, pool.blockPrefix);
-  for (let passed = 0n; passed < count; ) {
+  for (let passed = 0n; passed < count;) {
     const index = (start + passed) % count;
     const block = subnetAt(pool.cidr, pool.blockPrefix, index);
     const range = (pool.exclude ?? []).find((candidate) => cidrContainsCidr(candidate, block));

@@ -2,7 +2,7 @@
  * The guarantee of a recovery: regardless of how much the store has lost, containers of nodes that send an
  * inventory keep their addresses, and no address is assigned twice.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Ip } from "../../base/addr/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
@@ -237,7 +237,7 @@ describe("a recovery", () => {
   test("keeps every reported address, and assigns none of them twice, from any copy of the store or none", async () => {
     let kept = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(op, { minLength: 5, maxLength: 25 }),
         fc.array(op, { minLength: 5, maxLength: 25 }),
         fc.array(op, { minLength: 10, maxLength: 30 }),

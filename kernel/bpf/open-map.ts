@@ -52,7 +52,7 @@ export class OpenMap implements BpfMap {
     const { keyBytes, valueBytes } = this.#definition;
     const cursor = fixedBytes(4);
     const noKey = Buffer.alloc(keyBytes);
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const keys = fixedBytes(keyBytes * pageEntries);
       const values = fixedBytes(valueBytes * pageEntries);
       hasMore = this.#run("lookUpBatch", {

@@ -33,7 +33,7 @@ export async function applyOperations(
   operations: readonly KernelOperation[],
 ): Promise<readonly Outcome[]> {
   const run = new Run(context, operations);
-  for (let at = 0; at < operations.length; ) {
+  for (let at = 0; at < operations.length;) {
     at = run.step(at);
     if (run.isFull) {
       run.flush();

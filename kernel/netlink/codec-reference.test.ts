@@ -1,6 +1,6 @@
 /** Checks that the codec of the npm package `netlink` reads the messages that ours writes. */
 import { createRequire } from "node:module";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   cidrFromIp,
@@ -52,8 +52,8 @@ describe("the reference implementation reads", () => {
     expect(attrs).toMatchObject({ local: Buffer.of(10, 0, 0, 1) });
   });
 
-  test("an address", () => {
-    fc.assert(
+  test("an address", async () => {
+    await fc.assert(
       fc.property(anyIp, anyIndex, fc.nat({ max: 254 }), (ip, linkIndex, scope) => {
         const { data, attrs } = reference("Address", (w) =>
           writeAddress(w, { linkIndex, ip, prefix: 7 }, scope),
@@ -64,8 +64,8 @@ describe("the reference implementation reads", () => {
     );
   });
 
-  test("a neighbour", () => {
-    fc.assert(
+  test("a neighbour", async () => {
+    await fc.assert(
       fc.property(anyIp, anyIndex, anyMac, (ip, linkIndex, mac) => {
         const entry = { linkIndex, ip, mac, permanent: true };
         const { data, attrs } = reference("Neighbor", (w) => writeNeighbour(w, entry, entry.linkIndex));
@@ -75,11 +75,11 @@ describe("the reference implementation reads", () => {
     );
   });
 
-  test("a route, and so does our own reader", () => {
+  test("a route, and so does our own reader", async () => {
     const mtu = fc.integer({ min: 68, max: 65535 });
     const metric = fc.integer({ min: 1, max: 1000 });
     const table = fc.integer({ min: 1, max: 0xffffffff });
-    fc.assert(
+    await fc.assert(
       fc.property(anyIp, anyIndex, mtu, metric, table, (via, linkIndex, mtu, metric, table) => {
         const to = cidrFromIp(via, bits(via) - 8);
         const route = { to, type: "unicast", via, linkIndex, protocol: 72, table, metric, mtu } as const;
@@ -101,8 +101,8 @@ describe("the reference implementation reads", () => {
     );
   });
 
-  test("a change of a link", () => {
-    fc.assert(
+  test("a change of a link", async () => {
+    await fc.assert(
       fc.property(anyIndex, anyMac, fc.nat({ max: 65535 }), fc.boolean(), (index, mac, mtu, up) => {
         const { data, attrs } = reference("Link", (w) =>
           writeLinkChange(w, index, { mac, mtu, up, group: 9 }),

@@ -1,5 +1,5 @@
 /** Tests the reader of netlink messages with malformed bytes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Ip } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -41,8 +41,8 @@ describe("readMessages()", () => {
     expect(read).toEqual([[16, 7, "vx"]]);
   });
 
-  test("terminates on any bytes, with messages or a FabricError", () => {
-    fc.assert(
+  test("terminates on any bytes, with messages or a FabricError", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         survives(() => [...readMessages(bytes)].map(readVerdict));
       }),
@@ -64,17 +64,17 @@ describe("readMessages()", () => {
 });
 
 describe.each(Object.entries(readers))("%s()", (_name, read) => {
-  test("survives any body", () => {
-    fc.assert(
+  test("survives any body", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => survives(() => read(Buffer.from(bytes)))),
       { numRuns: 1000 },
     );
   });
 
-  test("survives a body of plausible attributes", () => {
+  test("survives a body of plausible attributes", async () => {
     const attribute = fc.tuple(fc.integer({ min: 0, max: 40 }), fc.uint8Array({ maxLength: 24 }));
     const family = fc.constantFrom(0, 2, 7, 10);
-    fc.assert(
+    await fc.assert(
       fc.property(
         family,
         fc.uint8Array({ minLength: 15, maxLength: 15 }),
@@ -91,9 +91,9 @@ describe.each(Object.entries(readers))("%s()", (_name, read) => {
     );
   });
 
-  test("survives flipped bytes of a real message", () => {
+  test("survives flipped bytes of a real message", async () => {
     const whole = exampleMessage().subarray(16);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: whole.length - 1 }), fc.nat({ max: 255 }), (at, value) => {
         const bent = Buffer.from(whole);
         bent[at] = value;

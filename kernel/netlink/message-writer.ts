@@ -1,6 +1,6 @@
 /**
  * Writes netlink messages into one buffer, so that a batch is one send(2). Fields are in the host's byte order.
- * That is little-endian on every machine on which Node 24 runs Linux, except s390x; `openKernel` checks it. The
+ * That is little-endian on every machine on which Node runs Linux, except s390x; `openKernel` checks it. The
  * buffer grows up to `bufferMaxBytes`; batches are sent long before that.
  */
 import { FabricError } from "../../base/errors/index.ts";

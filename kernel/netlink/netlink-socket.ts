@@ -171,7 +171,7 @@ export class NetlinkSocket {
    */
   *pages(what: string, type: number, write: (writer: MessageWriter) => void): Generator<readonly Buffer[]> {
     const sequence = this.#start(type, flag.request | flag.dump, write);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       const bodies: Buffer[] = [];
       for (const message of this.#read(what)) {
         if (message.sequence !== sequence) continue;

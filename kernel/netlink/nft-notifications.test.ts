@@ -3,7 +3,7 @@
  * arbitrary bytes.
  */
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
@@ -30,8 +30,8 @@ describe("topicOf()", () => {
     expect(topicOf({ type: newTable, body })).toBe("nft ip6 heddle");
   });
 
-  test("returns a result or a FabricError for any bytes", () => {
-    fc.assert(
+  test("returns a result or a FabricError for any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           topicOf({ type: newTable, body: Buffer.from(bytes) });

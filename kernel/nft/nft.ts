@@ -106,7 +106,7 @@ function start(program: string, args: readonly string[], input: string, options:
 
 /** Leaves the file offset at 0 for the child. */
 function writeAll(fd: number, bytes: Buffer): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at, bytes.length - at, at);
+  for (let at = 0; at < bytes.length;) at += writeSync(fd, bytes, at, bytes.length - at, at);
 }
 
 function runNft(args: readonly string[], input: string, options: NftOptions): Promise<NftResult> {

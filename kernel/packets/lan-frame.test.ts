@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ipFromBytes, parseIp, parseMac } from "../../base/addr/index.ts";
 import { lanFrame, noteBytes, readLanFrame, readWrappedFrame, wrapFrame } from "./lan-frame.ts";
@@ -31,14 +31,14 @@ const message = fc.constantFrom(4, 16).chain((length) => {
     .map(([each, isAnnouncement]) => ({ ...each, ...(isAnnouncement && { source: each.target }) }));
 });
 
-test("readLanFrame() returns what lanFrame() wrote", () => {
-  fc.assert(
+test("readLanFrame() returns what lanFrame() wrote", async () => {
+  await fc.assert(
     fc.property(message, (sent) => void expect(readLanFrame(lanFrame(mac, sent))).toEqual({ mac, ...sent })),
   );
 });
 
-test("a wrapped frame is neither ARP nor IPv6 to a switch, and is read only if it has a note", () => {
-  fc.assert(
+test("a wrapped frame is neither ARP nor IPv6 to a switch, and is read only if it has a note", async () => {
+  await fc.assert(
     fc.property(message, (sent) => {
       const frame = wrapFrame(lanFrame(mac, sent));
       expect(readLanFrame(frame)).toBeUndefined();
@@ -47,8 +47,8 @@ test("a wrapped frame is neither ARP nor IPv6 to a switch, and is read only if i
   );
 });
 
-test("readLanFrame() accepts any truncated or damaged frame", () => {
-  fc.assert(
+test("readLanFrame() accepts any truncated or damaged frame", async () => {
+  await fc.assert(
     fc.property(message, fc.nat(110), fc.nat(110), fc.nat(255), (sent, length, at, value) => {
       const frame = lanFrame(mac, sent);
       frame[at] = value;

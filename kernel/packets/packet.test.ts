@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { readReset, synBytes } from "./packet.ts";
@@ -6,9 +6,9 @@ import { readReset, synBytes } from "./packet.ts";
 test.each([
   ["10.0.0.1", 20],
   ["fd00::1", 40],
-])("synBytes() from %s has its size, and readReset() reads the answer of RFC 9293", (text, tcpAt) => {
+])("synBytes() from %s has its size, and readReset() reads the answer of RFC 9293", async (text, tcpAt) => {
   const source = parseIp(text);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 64, max: 9000 }),
       fc.integer({ min: 0, max: 2 ** 32 - 1 }),
@@ -33,8 +33,8 @@ test.each([
   );
 });
 
-test("readReset() accepts any bytes", () => {
-  fc.assert(
+test("readReset() accepts any bytes", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0x40, max: 0x6f }),
       fc.nat(80),

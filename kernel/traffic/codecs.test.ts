@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ipToBytes, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -86,12 +86,12 @@ const damaged = (original: Buffer) =>
       return copy.subarray(0, end);
     });
 
-test("no packet makes readPacket() fail", () => {
+test("no packet makes readPacket() fail", async () => {
   const packets = fc.oneof(
     damaged(ipv4(0)),
     damaged(ipv6(0, [44, 0, 0, 0, 0, 0, 0, 0], [17, 0, 0, 1, 0, 0, 0, 7])),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       packets,
       (packet) => void expect(readPacket(packet)?.destinationPort ?? 0).toBeLessThan(65_536),
@@ -99,7 +99,7 @@ test("no packet makes readPacket() fail", () => {
   );
 });
 
-test("a damaged message is read or refused with a code", () => {
+test("a damaged message is read or refused with a code", async () => {
   const logged = body((to) =>
     to
       .attribute(1, bytes([8, 0, 0, 0]))
@@ -107,7 +107,7 @@ test("a damaged message is read or refused with a code", () => {
       .attribute(18, tracked(3, 1).subarray(4)),
   );
   expect(readLoggedPacket(logged)?.connection.dialled).toEqual({ address: "240.0.0.9", port: 80 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(damaged(logged), damaged(tracked(3, 1))), (message) => {
       try {
         readLoggedPacket(message);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { entryText, isSameEntry, type TableEntry } from "./table-entry.ts";
@@ -59,8 +59,8 @@ test("isSameEntry() distinguishes one address on two links", () => {
   expect(isSameEntry(entry, { ...entry, link: "b" })).toBe(false);
 });
 
-test("isSameEntry() agrees with a comparison of the texts", () => {
-  fc.assert(
+test("isSameEntry() agrees with a comparison of the texts", async () => {
+  await fc.assert(
     fc.property(pair, ([a, b]) => {
       expect(isSameEntry(a, b)).toBe(entryText(a) === entryText(b));
       expect(isSameEntry(a, structuredClone(a))).toBe(true);

@@ -18,8 +18,7 @@ interface Connection {
 export type FloorFacts = FloorInput & { readonly hostAddresses: ReadonlySet<Ip> };
 
 export type FloorRefusal =
-  | { readonly kind: "denied"; readonly range: Cidr }
-  | { readonly kind: "tenant" | "tenant-node" };
+  { readonly kind: "denied"; readonly range: Cidr } | { readonly kind: "tenant" | "tenant-node" };
 
 export const dnsPorts = [53, 853];
 

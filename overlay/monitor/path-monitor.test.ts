@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { cidrNth, familyOf, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { addressOf, blockOf, fabricOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
@@ -54,9 +54,9 @@ describe("a path", () => {
     expect(rig.changes).toEqual(["n1", "n1"]);
   });
 
-  test("is named with the exact size that passes, and follows a limit that moves", () => {
+  test("is named with the exact size that passes, and follows a limit that moves", async () => {
     const size = fc.integer({ min: 64, max: 1449 });
-    fc.assert(
+    await fc.assert(
       fc.property(size, size, (first, second) => {
         const rig = new Rig();
         rig.run(2);
@@ -70,10 +70,10 @@ describe("a path", () => {
     );
   });
 
-  test("raises no alarm in ten hours in which every fifth probe is lost", () => {
-    const losses = fc.sample(
+  test("raises no alarm in ten hours in which every fifth probe is lost", async () => {
+    const losses = await fc.sample(
       fc.nat(4).map((n) => n === 0),
-      { seed: 1, numRuns: 100_000, unbiased: true },
+      { seed: 1, numRuns: 100_000, plugins: [fc.unbiased()] },
     );
     const rig = new Rig();
     let probes = 0;
@@ -82,8 +82,8 @@ describe("a path", () => {
     expect(rig.changes).toEqual([]);
   });
 
-  test("that loses half of its packets is named within ten intervals, until three bursts pass", () => {
-    const losses = fc.sample(fc.boolean(), { seed: 1, numRuns: 100_000, unbiased: true });
+  test("that loses half of its packets is named within ten intervals, until three bursts pass", async () => {
+    const losses = await fc.sample(fc.boolean(), { seed: 1, numRuns: 100_000, plugins: [fc.unbiased()] });
     const rig = new Rig();
     rig.run(2);
     for (let outage = 0; outage < 20; outage++) {

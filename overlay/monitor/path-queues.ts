@@ -23,14 +23,7 @@ const { suspectProbesMax, failingProbesMax, busyPathsMax, idlePathsMax, idleByte
 const ethernetHeaderBytes = 14;
 
 export type QueueName =
-  | "suspect"
-  | "failing"
-  | "suppressed"
-  | "busy"
-  | "idle"
-  | "unanswerable"
-  | "mesh"
-  | "absent";
+  "suspect" | "failing" | "suppressed" | "busy" | "idle" | "unanswerable" | "mesh" | "absent";
 
 export interface QueueOptions<Target> {
   readonly budget: BudgetSource;

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import {
   type Cidr,
@@ -70,7 +70,7 @@ describe("nodeTable", () => {
     expect(stdout).toContain("ip saddr @masquerade4 ip daddr != @pools4 masquerade");
   });
 
-  test("equals the table that nft lists after loading it, for any pools of a fabric", () => {
+  test("equals the table that nft lists after loading it, for any pools of a fabric", async () => {
     const pool4 = fc
       .tuple(fc.bigInt(0n, 0xffffffffn), fc.integer({ min: 4, max: 32 }))
       .map(([n, prefix]) => cidrFromIp(ipFromBigInt(4, n), prefix));
@@ -87,7 +87,7 @@ describe("nodeTable", () => {
     const networks = fc
       .array(network, { maxLength: 3 })
       .filter((parts) => areDisjoint(parts.flatMap(({ pools }) => pools)));
-    fc.assert(
+    await fc.assert(
       fc.property(networks, (parts) => {
         const desired = desiredTable(parts.map((part, i) => ({ ...web, name: `n${i}`, ...part })));
         change(desired);
@@ -97,7 +97,7 @@ describe("nodeTable", () => {
     );
   });
 
-  test("equals the table that nft lists after loading it, for any published ports", () => {
+  test("equals the table that nft lists after loading it, for any published ports", async () => {
     const port = fc.integer({ min: 1, max: 65_535 });
     const published = fc.array(
       fc.record(
@@ -113,7 +113,7 @@ describe("nodeTable", () => {
       { maxLength: 4 },
     );
     const sixth = { protocol: "tcp", hostPort: 80, ip: parseIp("fd00:1::1"), port: 8080 } as const;
-    fc.assert(
+    await fc.assert(
       fc.property(published, (ports) => {
         const desired = desiredTable([web], [...ports, sixth]);
         change(desired);

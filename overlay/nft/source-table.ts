@@ -11,13 +11,7 @@ import { from, type Term, to } from "./source-terms.ts";
 
 /** BGP and published ports are uses of the underlay. A bridge is the container link of a layer-2 network. */
 export type IngressPath =
-  | "container link"
-  | "bridge"
-  | "VXLAN"
-  | "WireGuard"
-  | "underlay"
-  | "BGP"
-  | "published port";
+  "container link" | "bridge" | "VXLAN" | "WireGuard" | "underlay" | "BGP" | "published port";
 
 export interface SourceRow<Name extends string = string> {
   /** The comment of its rules. */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { budgetLimits, ProbeBudget, type Prober } from "./probe-budget.ts";
 import { ProbeSchedule } from "./probe-schedule.ts";
@@ -36,10 +36,10 @@ test("the targets of a queue take turns, each at most once per interval", () => 
   ]);
 });
 
-test("three probers soon keep within one budget, and each gets what it wants of a third", () => {
+test("three probers soon keep within one budget, and each gets what it wants of a third", async () => {
   const demand = fc.integer({ min: 0, max: 600 });
-  fc.assert(
-    fc.property(demand, demand, demand, (...demands) => {
+  await fc.assert(
+    fc.property(fc.tuple(demand, demand, demand), (demands) => {
       const { prober } = node();
       const intervals = (["monitor", "direct", "mesh"] as const).map((name, at) =>
         prober(name, demands[at] ?? 0),

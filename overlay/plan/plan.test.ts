@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { describeOperation, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
@@ -537,7 +537,7 @@ describe("planNode, from any earlier state", () => {
       noise: fc.array(noise),
     });
     await fc.assert(
-      fc.asyncProperty(states, async ({ before, now, was, is, noise }) => {
+      fc.property(states, async ({ before, now, was, is, noise }) => {
         const kernel = await host();
         await done(kernel, await planOn(kernel, nodeWith({ remotes: before }, was)));
         await kernel.apply(noise.map((route) => ({ op: "route.put", route: { ...route, table: 254 } })));
@@ -560,7 +560,7 @@ describe("planNode, from any earlier state", () => {
     const straight = await host();
     await done(straight, await planOn(straight, goal));
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.subarray(all), { maxLength: 4 }), async (steps) => {
+      fc.property(fc.array(fc.subarray(all), { maxLength: 4 }), async (steps) => {
         const kernel = await host();
         for (const remotes of [...steps, all.toReversed()]) {
           await done(kernel, await planOn(kernel, nodeWith({ remotes }, "vxlan")));

@@ -2,7 +2,7 @@
  * Against the real nft: containers and pods of a node, pods of other nodes and a machine outside send packets to each other
  * under random policies, and what arrives is compared with the reference implementation.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -119,7 +119,7 @@ test.each([
     expect(rig.probe()).toEqual(expected([]));
     const families = fc.constantFrom<Family>(4, 6);
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         arbitrary,
         families,
         podChange,

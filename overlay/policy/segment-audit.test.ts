@@ -1,5 +1,5 @@
 /** Against the real nft: policies in audit mode on a bridge, with and without br_netfilter. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -55,7 +55,7 @@ const policiesOfBridge = randomPolicies.map((all) =>
 test("frames arrive and are audited as in the reference implementation", async () => {
   bridgeNetfilter(1);
   await fc.assert(
-    fc.asyncProperty(policiesOfBridge, async (policies) => {
+    fc.property(policiesOfBridge, async (policies) => {
       await apply(policies);
       const audits = countAudits(kernel, filter, () =>
         expect(rig.probe()).toEqual(expected(policies, 4, ports)),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Mac, parseIp, parseMac } from "../../base/addr/index.ts";
 import { type Action, Election, electionLimits } from "./election.ts";
@@ -207,10 +207,10 @@ test("a holder whose address has no lifetime keeps it without its agent, althoug
   expect([candidate.isHolding, candidate.rival(60_000)]).toEqual([false, holder]);
 });
 
-test("after any faults have ended, one node has the address and the client knows it", () => {
+test("after any faults have ended, one node has the address and the client knows it", async () => {
   const kind = fc.constantFrom("start", "kill", "suspend", "resign", "cable");
   const fault = fc.record({ kind, index: fc.nat(2), thenMs: fc.nat(7000) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fault, { maxLength: 12 }), (faults) => {
       const lan = new Lan(3);
       for (const { kind, index, thenMs } of faults) {

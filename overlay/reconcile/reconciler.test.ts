@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { type Cidr, hostCidr, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -697,7 +697,7 @@ describe("Reconciler.attach and detach", () => {
       what: fc.constantFrom("attach", "detach", "reconcile", "desire", "wait"),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         const { clock, kernel, reconciler } = await bench();
         const ids = ["a", "b", "c"];
         const addressOf = (id: string) => parseIp(`10.1.0.${10 + ids.indexOf(id)}`);

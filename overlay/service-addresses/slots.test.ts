@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { hashedSlots, serviceSlots, weightedSlots } from "./slots.ts";
 
@@ -17,9 +17,9 @@ describe("weightedSlots()", () => {
     expect(weightedSlots([])).toEqual([]);
   });
 
-  test("repeats instances in proportion to their weights, within the limit", () => {
+  test("repeats instances in proportion to their weights, within the limit", async () => {
     const weight = fc.integer({ min: 1, max: 65_535 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(weight, { minLength: 1, maxLength: 30 }), (weights) => {
         const all = weights.map((each, i) => ({ key: `${i}`, weight: each }));
         const slots = weightedSlots(all);

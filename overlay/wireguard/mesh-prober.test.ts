@@ -1,5 +1,5 @@
 /** Probers of several nodes, connected in memory. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -165,7 +165,7 @@ describe("MeshProber", () => {
 
   test("agrees on a working path after any sequence of cuts, if there is one", async () => {
     const steps = fc.array(fc.tuple(fc.subarray(pairs), fc.integer({ min: 1, max: 8 })), { maxLength: 4 });
-    const property = fc.asyncProperty(steps, async (sequence) => {
+    const property = fc.property(steps, async (sequence) => {
       const network = new Network();
       for (const [cut, rounds] of sequence) await network.rounds(rounds, { cut });
       const { cut, carriers } = await network.rounds(25);

@@ -42,7 +42,7 @@ export const parts: readonly Part[] = [
     needs: [
       [["dpkg-deb", "--version"], "apt install dpkg"],
       [["rpmbuild", "--version"], "apt install rpm"],
-      [["go", "version"], "install Go 1.21 or later"],
+      [["go", "version"], "install Go 1.27"],
     ],
     write(folder, { targets, fast }) {
       const choice = ["heddle", "heddle-etcd"].map((name) => `--package=${name}`);
@@ -52,7 +52,7 @@ export const parts: readonly Part[] = [
   },
   {
     name: "tarball",
-    needs: [[["npm", "--version"], "apt install npm"]],
+    needs: [[["npm", "--version"], "install Node 26 with its npm"]],
     write(folder) {
       // The script `prepack` builds the program, whatever the user has set for the scripts of dependencies.
       run("npm", "pack", "--silent", "--ignore-scripts=false", `--pack-destination=${folder}`);

@@ -1,5 +1,5 @@
 /** The protocol from a runtime's view: requests in, status and JSON out, on top of the in-memory node. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -696,7 +696,7 @@ describe("any input", () => {
       ),
     );
     await fc.assert(
-      fc.asyncProperty(variables, stdin, async (some, input) => {
+      fc.property(variables, stdin, async (some, input) => {
         const { status, stdout } = await ask({ ...env, ...some }, input);
         if (status === 0) return;
         expect(JSON.parse(stdout)).toMatchObject({
@@ -711,15 +711,15 @@ describe("any input", () => {
 
   test("can also be arbitrary bytes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (bytes) => {
+      fc.property(fc.uint8Array({ maxLength: 300 }), async (bytes) => {
         expect((await plugin.answer(bytes)).status).toBe(1);
       }),
     );
   });
 
-  test("a formatted request is parsed back", () => {
+  test("a formatted request is parsed back", async () => {
     const value = fc.string().map((text) => text.replaceAll("\0", ""));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.dictionary(fc.stringMatching(/^CNI_[A-Z]{1,8}$/), value, { maxKeys: 20 }),
         fc.string(),

@@ -17,7 +17,7 @@ const variablesMax = 64;
 /** @throws CNI_UNDECODABLE */
 export function parseRequest(bytes: Uint8Array): CniRequest {
   const variables = new Map<string, string>();
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const end = bytes.indexOf(0, at);
     if (end < 0)
       throw undecodable("the list of variables is incomplete; install the plugin binary of this version");

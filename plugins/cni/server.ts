@@ -83,7 +83,7 @@ export class CniServer {
     }
     const parts: Buffer[] = [];
     let bytes = 0;
-    socket.on("data", (part) => {
+    socket.on("data", (part: Buffer) => {
       bytes += part.length;
       if (bytes <= requestBytesMax) parts.push(part);
       else if (!socket.writableEnded) this.#send(socket, tooLarge(requestBytesMax));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { OperationQueue } from "./operation-queue.ts";
@@ -15,7 +15,7 @@ test("a task that fails lets the next one run", async () => {
 
 test("tasks of one key run in order, one after the other; tasks of different keys run in parallel", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 20 }), async (keys) => {
+    fc.property(fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 20 }), async (keys) => {
       const operations = new OperationQueue(new ManualClock(), { operationsMax: 100, deadlineMs: 1000 });
       const running = new Set<string>();
       const order: string[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseRules } from "./parse-rules.ts";
 import { Rights } from "./rights.ts";
@@ -44,7 +44,7 @@ describe("rules", () => {
     expect(() => parseRules(text)).toThrow(expect.objectContaining({ code: "REGISTRY_INVALID" }));
   });
 
-  test("throw only their own error, whatever the text", () => {
+  test("throw only their own error, whatever the text", async () => {
     const pieces = fc.constantFrom(
       "key",
       '"a"',
@@ -61,7 +61,7 @@ describe("rules", () => {
       "\\",
       '"',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),
@@ -108,8 +108,8 @@ const rule = fc.record({
 });
 
 describe("rights", () => {
-  test("agree with a reference implementation that evaluates rule by rule", () => {
-    fc.assert(
+  test("agree with a reference implementation that evaluates rule by rule", async () => {
+    await fc.assert(
       fc.property(
         fc.array(rule, { maxLength: 12 }),
         fc.constantFrom<"deny" | "write">("deny", "write"),
@@ -127,9 +127,9 @@ describe("rights", () => {
     );
   });
 
-  test("over all keys under a prefix equal the rights over each key", () => {
+  test("over all keys under a prefix equal the rights over each key", async () => {
     const below = ["", "a", "b", "/", "aa", "ab", "a/", "ba", "b/", "/a", "aaa", "aab", "a/a", "a/b"];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(rule, { maxLength: 8 }), name, (rules, prefix) => {
         const rights = new Rights({ accessor: "a", defaultAccess: "write", rules });
         if (!rights.allowsWritingUnder(prefix)) return;

@@ -153,7 +153,7 @@ export function isValidToken(token: TokenEntry, acl: AclReads, clock: Clock): bo
 /** Returns the token, its creator, and so on up to the token that the operator created. Undefined if one of them is gone. */
 export function lineageOf(token: TokenEntry, { tokens }: AclReads): readonly TokenEntry[] | undefined {
   const lineage = [token];
-  for (let link = token.team?.creator; link; ) {
+  for (let link = token.team?.creator; link;) {
     const creator = tokens.get(link.id);
     if (creator?.createdAtMs !== link.createdAtMs || lineage.length > tokenDepthMax) return undefined;
     lineage.push(creator);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultAgentLimits } from "../agent/definition.ts";
 import { checksOn, hasInstance, instancesOf, instancesOn, tagsByService } from "./catalog-reads.ts";
@@ -51,7 +51,7 @@ describe("reads of the catalog", () => {
     expect([...visited].sort()).toEqual(["c7", "s7"]);
   });
 
-  test("equal a scan of all entries after changes in any order", () => {
+  test("equal a scan of all entries after changes in any order", async () => {
     const name = fc.constantFrom("a", "b");
     const change = fc.tuple(fc.nat(6), fc.constantFrom("n", "N", "m"), name, name, fc.subarray(["x", "y"]));
     const property = fc.property(fc.array(change, { minLength: 30, maxLength: 60 }), (changes) => {
@@ -82,6 +82,6 @@ describe("reads of the catalog", () => {
         }
       }
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 });

@@ -1,6 +1,6 @@
 /** Compares the change log with a complete list of all changes. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { shrinkHeap } from "../../base/memory/index.ts";
 import type { Change } from "./change.ts";
@@ -35,9 +35,9 @@ describe("a cursor", () => {
     expect(drain(cursor)).toEqual(["2 a/1", "3 a/2"]);
   });
 
-  test("returns each change under its prefix after its revision once and in order, despite interruptions", () => {
+  test("returns each change under its prefix after its revision once and in order, despite interruptions", async () => {
     const paths = fc.uniqueArray(fc.constantFrom("a/1", "a/2", "b/1", "ab"), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(paths),
         fc.constantFrom("", "a", "a/", "b/"),

@@ -2,7 +2,7 @@
  * Applying the reported changes to an earlier state must produce the registry's current state: random histories of
  * every kind.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -82,7 +82,7 @@ describe("changes", () => {
       },
     );
     await fc.assert(
-      fc.asyncProperty(writes, async (history) => {
+      fc.property(writes, async (history) => {
         const store = new MemoryStore();
         const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1" });
         const cursor = registry.changesAfter("", { revision: registry.index });
@@ -109,11 +109,11 @@ describe("changes", () => {
     const [name] = nodeNames;
     const written = async (promise: Promise<{ readonly revision: number }>) =>
       registry.applied((await promise).revision);
-    const [put] = fc.sample(
+    const [put] = await fc.sample(
       catalogWrite.filter(
         ({ op, ...write }) => op === "put" && "key" in write && write.key === nodeKey(name),
       ),
-      1,
+      { numRuns: 1 },
     );
     if (!put) return;
     await written(store.txn(transaction([], [put])));

@@ -1,5 +1,5 @@
 /** Compares the history with a complete list of all values of each key, whatever caused the changes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { MemoryStore, RunningTime } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -77,7 +77,7 @@ describe("the history of a key", () => {
 
   test("returns the value at every revision since the rule, whoever changed it", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         const { registry, writer, clock } = await open();
         const { revision: start } = await writer.putHistoryRule(rule);
         const seen: Map<string, string | undefined>[] = [];

@@ -1,5 +1,5 @@
 /** Compares the key/value store with a reference implementation of a few lines, on random histories. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -45,7 +45,7 @@ test("a put with cas=0 creates a key, but does not replace it", async () => {
 
 test("puts, deletes and compare-and-set agree with the reference implementation in any order", async () => {
   await fc.assert(
-    fc.asyncProperty(commands, async (history) => {
+    fc.property(commands, async (history) => {
       const store = new MemoryStore();
       const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1" });
       const writer = new RegistryWriter({ store, registry, clock: systemClock });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -10,13 +10,13 @@ import { RegistryWriter } from "../registry-writer.ts";
 import { encodeKv } from "./kv-codec.ts";
 import { treeKeysMax, treeParts, treeWholeKeysMax } from "./large-trees.ts";
 
-test("the parts of a folder are small, stay within it, and leave only keys that begin many others", () => {
+test("the parts of a folder are small, stay within it, and leave only keys that begin many others", async () => {
   const name = fc.string({
     unit: fc.constantFrom("a", "b", "/", "é", "😀", "😁", "𝄞", "\uffff"),
     maxLength: 5,
   });
   const names = fc.uniqueArray(name, { maxLength: 300, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.integer({ min: 1, max: 100 }), (unsorted, keysMax) => {
       const keys = unsorted.map((each) => `jobs/${each}`).sort();
       const below = (prefix: string) => keys.filter((key) => key.startsWith(prefix));

@@ -40,7 +40,7 @@ function* branches(keys: readonly string[], keysMax: number): Generator<{ prefix
   const [first = "", last = ""] = [keys[0], keys.at(-1)];
   let shared = 0;
   while (shared < first.length && first[shared] === last[shared]) shared++;
-  for (let from = shared === first.length ? 1 : 0; from < keys.length; ) {
+  for (let from = shared === first.length ? 1 : 0; from < keys.length;) {
     const key = keys[from] as string;
     // The store has UTF-8, so a prefix cannot end within a pair of surrogates.
     const isPair = (key.codePointAt(shared) ?? 0) > 0xffff;

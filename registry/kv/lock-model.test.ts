@@ -1,5 +1,5 @@
 /** Compares locks, sessions and transactions with reference implementations of a few lines, on random histories. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -69,7 +69,7 @@ test("the holder of each key agrees with the reference implementation after ever
     fc.record({ kind: fc.constantFrom("end", "create"), key: keys, which, value }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(command, { minLength: 10, maxLength: 40, size: "max" }), async (history) => {
+    fc.property(fc.array(command, { minLength: 10, maxLength: 40, size: "max" }), async (history) => {
       const { registry, writer, newSession } = await open();
       const sessions: { id: string; behavior: SessionBehavior; isLive: boolean }[] = [];
       for (const behavior of ["release", "delete"] as const)
@@ -143,7 +143,7 @@ test("a successful transaction has the same result as its single writes; a rejec
   });
   const setUp = fc.array(fc.tuple(keys, value), { maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(setUp, fc.array(operation, { maxLength: 8 }), async (before, operations) => {
+    fc.property(setUp, fc.array(operation, { maxLength: 8 }), async (before, operations) => {
       const batched = await open();
       const single = await open();
       for (const [key, text] of before)

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PrefixTable } from "../wait/prefix-table.ts";
 import { OrderedKeys, prefixEnd } from "./ordered-keys.ts";
@@ -31,8 +31,8 @@ test("OrderedKeys agrees with a sorted array through insertions and deletions th
   }
 });
 
-test("prefixEnd() is above every string with the prefix and not above the next string", () => {
-  fc.assert(
+test("prefixEnd() is above every string with the prefix and not above the next string", async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: "binary", minLength: 1 }),
       fc.string({ unit: "binary" }),
@@ -47,11 +47,11 @@ test("prefixEnd() is above every string with the prefix and not above the next s
   expect(prefixEnd("a\uffff")).toBe("b");
 });
 
-test("PrefixTable finds exactly the prefixes of a key", () => {
+test("PrefixTable finds exactly the prefixes of a key", async () => {
   const words = fc.array(fc.string({ unit: fc.constantFrom("a", "b", "/"), maxLength: 5 }), {
     maxLength: 20,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       words,
       words,

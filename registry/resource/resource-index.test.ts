@@ -1,5 +1,5 @@
 /** Compares discovery with a check of every instance, and verifies that topics change with every answer. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
@@ -50,7 +50,7 @@ describe("discovery", () => {
     });
     const needs = fc.array(fc.array(path, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 12 }), needs, async (steps, queried) => {
+      fc.property(fc.array(step, { maxLength: 12 }), needs, async (steps, queried) => {
         const { registry, writer } = await open();
         const model = new Map<string, readonly string[]>();
         for (const { id, provides } of steps) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { portMap, virtualPortsMax } from "./port-map.ts";
 
@@ -40,12 +40,12 @@ describe("portMap()", () => {
     expect(portMap("80", { port: 0 }).size).toBe(0);
   });
 
-  test("returns only ports, and not too many, whatever the text", () => {
+  test("returns only ports, and not too many, whatever the text", async () => {
     const text = fc.oneof(
       fc.string(),
       fc.array(fc.integer({ min: -9, max: 70_000 })).map((all) => all.join(",")),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, (each) => {
         const map = portMap(each, named);
         expect(map.size).toBeLessThanOrEqual(virtualPortsMax);

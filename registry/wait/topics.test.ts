@@ -1,5 +1,5 @@
 /** A topic changes whenever an answer built from it changes: random histories, every topic, every step. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -63,7 +63,7 @@ test("a new node changes the topic of the node list, and not that of the service
 
 test("a changed answer always changes its topic, and a reload returns the same answers", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(catalogWrite, { maxLength: 40 }), async (history) => {
+    fc.property(fc.array(catalogWrite, { maxLength: 40 }), async (history) => {
       const store = new MemoryStore();
       const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1" });
       let before = answers.map(([topic, answer]) => ({

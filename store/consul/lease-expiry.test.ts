@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { LeaseAges } from "./lease-expiry.ts";
 
@@ -42,9 +42,9 @@ describe("lease sightings", () => {
     expect(polls(rows)).toEqual(["60000: stray", "61000: stray"]);
   });
 
-  test("never report a lease as overdue within its TTL after a renewal", () => {
+  test("never report a lease as overdue within its TTL after a renewal", async () => {
     const step = fc.record({ afterMs: fc.integer({ min: 1, max: 7000 }), renews: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
         const ages = new LeaseAges(limits);
         let nowMs = 0;

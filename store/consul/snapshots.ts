@@ -86,7 +86,7 @@ export class Snapshots {
 function chunks(text: string, bytesMax: number): string[] {
   const size = Math.floor(bytesMax / 3);
   const parts: string[] = [];
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     let end = Math.min(text.length, start + size);
     // Never splits a surrogate pair.
     if (end < text.length && /[\ud800-\udbff]/.test(text.charAt(end - 1))) end--;

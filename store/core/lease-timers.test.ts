@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Timer } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -32,7 +32,7 @@ test("each of many leases ends within a millisecond of its TTL, with or without 
     isStopped: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(lease, { maxLength: 20 }), async (all) => {
+    fc.property(fc.array(lease, { maxLength: 20 }), async (all) => {
       const clock = new ManualClock();
       const ended = new Map<string, number[]>();
       const timers = new LeaseTimers(

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { inParts, type ReplacementWrite } from "./replacement.ts";
 
@@ -23,11 +23,11 @@ describe("inParts()", () => {
     expect(keysOf(inParts(writes, { bytesMax: 10, writesMax: 3, sizeOf }))).toEqual(expected);
   });
 
-  test("keeps the order, fills each part up to the limit, and starts a new one only when the next write does not fit", () => {
+  test("keeps the order, fills each part up to the limit, and starts a new one only when the next write does not fit", async () => {
     const limits = { bytesMax: 20, writesMax: 4, sizeOf };
     const bytesIn = (part: readonly ReplacementWrite[]) =>
       part.reduce((sum, write) => sum + sizeOf(write), 0);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(30)), (sizes) => {
         const writes = sizes.map((size, at) => put(`${at}`, size));
         const parts = inParts(writes, limits);

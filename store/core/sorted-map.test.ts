@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SortedMap } from "./sorted-map.ts";
 
@@ -38,8 +38,8 @@ describe("SortedMap", () => {
     expect(map.get("a")).toBe(1);
   });
 
-  test("contains the same entries as a Map, in order, after any inserts and deletes", () => {
-    fc.assert(
+  test("contains the same entries as a Map, in order, after any inserts and deletes", async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 600 }), key, (changes, from) => {
         const reference = new Map<string, number>();
         let map = SortedMap.empty<number>();
@@ -56,8 +56,8 @@ describe("SortedMap", () => {
     );
   });
 
-  test("is immutable: an older version still reads the same", () => {
-    fc.assert(
+  test("is immutable: an older version still reads the same", async () => {
+    await fc.assert(
       fc.property(fc.array(key, { minLength: 1, maxLength: 200 }), (names) => {
         const old = SortedMap.from(names.map((name, index): Entry => [name, index]));
         const before = entries(old);
@@ -68,8 +68,8 @@ describe("SortedMap", () => {
     );
   });
 
-  test("is the same when built at once or entry by entry, in any order", () => {
-    fc.assert(
+  test("is the same when built at once or entry by entry, in any order", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(key, fc.nat()), { maxLength: 200 }), (list) => {
         const reference = new Map(list);
         expect(entries(SortedMap.from(list))).toEqual(sorted(reference));
@@ -78,8 +78,8 @@ describe("SortedMap", () => {
     );
   });
 
-  test("reads a prefix from a given key, up to a limit", () => {
-    fc.assert(
+  test("reads a prefix from a given key, up to a limit", async () => {
+    await fc.assert(
       fc.property(fc.array(key, { maxLength: 200 }), key, key, fc.nat(5), (names, prefix, from, limit) => {
         const list = [...new Set(names)].map((name, index): Entry => [name, index]);
         const expected = sorted(new Map(list)).filter(([name]) => name.startsWith(prefix) && name >= from);

@@ -248,7 +248,7 @@ export class WatchFeed {
   #take({ events, watchId, header }: WatchResponse): void {
     this.#dataAtMs = this.#options.clock.monotonicMs();
     if (watchId < 0n) this.#reports.reached(Number(header?.revision));
-    for (let start = 0; start < events.length; ) {
+    for (let start = 0; start < events.length;) {
       const revision = events[start]?.kv?.modRevision;
       let end = start;
       while (end < events.length && events[end]?.kv?.modRevision === revision) end++;

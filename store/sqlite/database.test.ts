@@ -50,7 +50,7 @@ test("a lease that is granted and ended in one group is not stored", () => {
   expect(database.head().leases).toEqual([{ id: "b", ttlMs: 1 }]);
 });
 
-test("an empty value is kept, also by Node 22, which binds it as NULL", () => {
+test("an empty value is kept", () => {
   database.commit(changes(2, { key: "empty", value: new Uint8Array() }));
   expect([...database.items()]).toMatchObject([{ key: "empty", value: new Uint8Array() }]);
 });

@@ -31,10 +31,9 @@ export class Database {
 
   private constructor(db: DatabaseSync) {
     this.#db = db;
-    // node:sqlite of Node 22 binds an empty array as NULL.
     this.#put = db.prepare(
       `INSERT INTO items (key, value, create_revision, mod_revision, version, lease)
-       VALUES (?, iif(?, x'', ?), ?, ?, ?, ?)
+       VALUES (?, ?, ?, ?, ?, ?)
        ON CONFLICT (key) DO UPDATE SET value = excluded.value, create_revision = excluded.create_revision,
          mod_revision = excluded.mod_revision, version = excluded.version, lease = excluded.lease`,
     );
@@ -123,7 +122,7 @@ export class Database {
       }
       for (const row of changes.puts) {
         const { key, value, createRevision, modRevision, version, lease } = row;
-        this.#put.run(key, value.length === 0 ? 1 : 0, value, createRevision, modRevision, version, lease);
+        this.#put.run(key, value, createRevision, modRevision, version, lease);
         if (key === levelKey) this.#setFormat(value);
       }
       for (const { id, ttlMs } of changes.leasesGranted) this.#grant.run(id, ttlMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { judge, type Operation, type Value } from "./linearizable.ts";
 
@@ -87,14 +87,14 @@ describe("judge()", () => {
     expect(judge(history, { configurationsMax: 100 }).kind).toBe("undecided");
   });
 
-  test("accepts any history of a real register, and rejects it once a later read is falsified", () => {
+  test("accepts any history of a real register, and rejects it once a later read is falsified", async () => {
     const step = fc.record({
       kind: fc.constantFrom("read", "write", "cas", "lost"),
       before: fc.nat(30),
       after: fc.nat(30),
       expected: fc.nat(5),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 14 }), (steps) => {
         let value: Value;
         const history = steps.map(({ kind, before, after, expected }, index): Operation => {

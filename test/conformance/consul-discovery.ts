@@ -93,7 +93,7 @@ export class ConsulDiscovery {
     signal: AbortSignal,
     onNews: (body: unknown) => void,
   ): Promise<void> {
-    for (let index = "0"; !signal.aborted; ) {
+    for (let index = "0"; !signal.aborted;) {
       const blocking = index === "0" ? [] : [`index=${index}`];
       const query = [...blocking, "stale=", ...parameters, `wait=${wait}`].join("&");
       const answer = await this.#get(`${path}?${query}`, signal);

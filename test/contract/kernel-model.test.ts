@@ -6,7 +6,7 @@
  * the kernel (protocol 2), and link indexes.
  */
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isLinkLocal, type Mac, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, openKernel, refusedErrno } from "../../kernel/index.ts";
@@ -183,7 +183,7 @@ test("creating a bridge twice leads to the same state and error in the fake and 
 });
 
 test("random operations lead to the same state and errors in the fake and in Linux", async () => {
-  await fc.assert(fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 25 }), expectSame), {
+  await fc.assert(fc.property(fc.array(operation, { minLength: 1, maxLength: 25 }), expectSame), {
     numRuns: Number(process.env["KERNEL_RUNS"] ?? 100),
     seed: Number(process.env["KERNEL_SEED"] ?? 72),
   });

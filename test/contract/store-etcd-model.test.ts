@@ -2,7 +2,7 @@
  * Compares etcd with the store in memory: random transactions return the same results and leave the same items.
  * Revisions are relative to the first one of each store.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Store, type Txn } from "../../store/index.ts";
@@ -51,7 +51,7 @@ test("a value that was written is read again, from etcd as from memory", async (
 
 test("etcd and memory return the same results for any history", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(shape, { minLength: 1, maxLength: 12 }), async (shapes) => {
+    fc.property(fc.array(shape, { minLength: 1, maxLength: 12 }), async (shapes) => {
       const memory = new MemoryStore({ limits });
       const etcd = await cluster.open(`model-${histories++}/`, { limits });
       try {

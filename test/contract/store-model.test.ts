@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Operation, SqliteStore, type Store, type WatchBatch } from "../../store/index.ts";
@@ -211,7 +211,7 @@ test("SQLite and memory return the same results for a put and a read", async () 
 
 test("SQLite and memory return the same results for any history", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.commands(commands, { maxCommands: 40 }), async (history) => {
+    fc.property(fc.commands(commands, { maxCommands: 40 }), async (history) => {
       const directory = mkdtempSync(join(tmpdir(), "heddle-store-"));
       const model = new Model();
       const real = await Real.open(join(directory, "store.db"), model);

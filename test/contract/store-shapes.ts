@@ -1,5 +1,5 @@
 /** Random transactions for comparing stores. They use few keys, so that they affect each other. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Compare, Operation, Txn } from "../../store/index.ts";
 
 /** Creates the transaction with the leases that exist at that time. */

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { ManualClock } from "./manual-clock.ts";
 
@@ -23,7 +23,7 @@ describe("ManualClock", () => {
 
   test("fires timers in order of due time, ties in order of creation, each at its own time", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(20), { maxLength: 20 }), fc.nat(25), async (delays, advanceMs) => {
+      fc.property(fc.array(fc.nat(20), { maxLength: 20 }), fc.nat(25), async (delays, advanceMs) => {
         const clock = new ManualClock();
         const fired: (readonly [number, number, number])[] = [];
         for (const [index, delay] of delays.entries()) {

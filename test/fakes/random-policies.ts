@@ -1,5 +1,5 @@
 /** Random policies in their written form, for networks `a` and `b` and for namespaces of the clusters `k` and `other`. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type NetworkPolicy, policyOf, policyShape } from "../../policy/index.ts";
 
 const requirement = fc

@@ -98,7 +98,7 @@ function grpcService(random: Random): Behaviour {
     (stream) => stream.session?.goaway(1),
   ]);
   const padding = Array.from({ length: pick(random, [0, 0, 0, 200]) }, (_, n) => [`x-${n}`, "y"]);
-  const server = createHttp2Server().on("stream", (stream) => {
+  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream
       .on("error", ignore)
       .on("wantTrailers", () => stream.sendTrailers(trailers))

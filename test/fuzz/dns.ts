@@ -297,7 +297,7 @@ function checkFrames(random: Random, corpus: readonly Buffer[]): number {
   const messages = new FrameReader(messagesMaxBytes).push(broken);
   const got: Buffer[] = [];
   let refused = false;
-  for (let at = 0; at < broken.length && !refused; ) {
+  for (let at = 0; at < broken.length && !refused;) {
     const end = at + 1 + random(40);
     const messages = frames.push(broken.subarray(at, end));
     if (messages) got.push(...messages.map((message) => Buffer.from(message)));

@@ -51,7 +51,7 @@ export function readBody<Message>(
   decode: (bytes: Buffer) => Message,
 ): { readonly messages: readonly Message[]; readonly fault?: BodyFault } {
   const messages: Message[] = [];
-  for (let rest = body; rest.length > 0; ) {
+  for (let rest = body; rest.length > 0;) {
     if (rest.length < 5) return { messages, fault: "truncated" };
     if (rest[0] !== 0) return { messages, fault: "compressed" };
     const length = rest.readUInt32BE(1);

@@ -203,7 +203,7 @@ async function responseTarget(path: string): Promise<Target> {
   let respond: (stream: http2.ServerHttp2Stream) => void;
   const peer = http2
     .createServer({ streamResetBurst: cancellationsPerSecond, streamResetRate: cancellationsPerSecond })
-    .on("stream", (stream) => respond(stream.on("error", () => undefined).resume()));
+    .on("stream", (stream: http2.ServerHttp2Stream) => respond(stream.on("error", () => undefined).resume()));
   await once(peer.listen(path), "listening");
   const client = new GrpcClient({ server: `unix:${path}`, tls: undefined, messageMaxBytes });
   await client.reached(60_000);

@@ -166,7 +166,7 @@ async function count(client: Client): Promise<void> {
 
 /** The wait outlasts a test, so a missed change stays missed. */
 async function watch(client: Client, key: string, onValue?: (value: string) => void): Promise<void> {
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     const startMs = nowMs();
     const reply = await client.insist(`GET /v1/kv/${key}?raw&index=${index}&wait=10m`);
     index = reply.index;
@@ -177,7 +177,7 @@ async function watch(client: Client, key: string, onValue?: (value: string) => v
 
 /** @param kept a socket for all queries, as a proxy has it; a resolver of libc opens one per query */
 async function lookUp(client: Client, names: TrafficSpec["names"], kept?: Socket): Promise<void> {
-  for (let id = 0; ; )
+  for (let id = 0; ;)
     for (const [name, address] of Object.entries(names)) {
       const socket = kept ?? createSocket("udp4");
       const startMs = nowMs();

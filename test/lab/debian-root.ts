@@ -15,7 +15,7 @@ export const minimalDebian = debian(
   "minimal",
   "bookworm",
   [],
-  `apt-get install -y --download-only --no-install-recommends nftables netbase
+  `apt-get install -y --download-only --no-install-recommends libatomic1 nftables netbase
 ${shortenLists}`,
 );
 
@@ -27,7 +27,7 @@ const firewalls = ["nftables", "iptables", "ufw", "firewalld"];
 export const containerDebian = debian(
   "containers",
   "trixie",
-  [...docker, ...podman, ...firewalls, "busybox-static", "dbus", "etcd-server", "iproute2"],
+  [...docker, ...podman, ...firewalls, "busybox-static", "dbus", "etcd-server", "iproute2", "libatomic1"],
   `systemctl disable docker.service docker.socket containerd etcd nftables ufw firewalld
 rm -f /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/netavark*`,
 );
@@ -40,7 +40,7 @@ export const manualDebian = debian(
   "manual",
   "trixie",
   [...docker, "curl", "dbus", "iproute2", "openssh-server"],
-  `apt-get install -y --download-only nftables bind9-dnsutils busybox docker-compose etcd-client etcd-server haproxy jq openssl
+  `apt-get install -y --download-only libatomic1 nftables bind9-dnsutils busybox docker-compose etcd-client etcd-server haproxy jq openssl
 systemctl disable docker.service docker.socket containerd ssh
 ${shortenLists}`,
 );

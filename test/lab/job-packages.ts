@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { buildStep, cacheEntry } from "./cache.ts";
 
 const packages = [
+  "libatomic1",
   "openjdk-17-jre-headless",
   "openmpi-bin",
   "openssh-server",

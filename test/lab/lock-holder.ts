@@ -21,7 +21,7 @@ const { ID: session } = (await (await call("PUT", "session/create", "{}")).json(
 await call("PUT", `kv/${key}?acquire=${session}`);
 process.stdout.write("held\n");
 try {
-  for (let index = "0", value: unknown; !value; ) {
+  for (let index = "0", value: unknown; !value;) {
     const response = await call("GET", `kv/${key}?consistent&index=${index}`);
     const [entry] = (await response.json()) as { Session?: string; Value?: string }[];
     if (entry?.Session !== session) throw new Error("the key has no session");

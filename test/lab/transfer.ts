@@ -52,7 +52,7 @@ async function tcpRound(socket: Socket): Promise<void> {
   const chunks = on(socket, "data");
   for (let i = 0; i < round.exchanges; i++) {
     socket.write(message);
-    for (let at = 0; at < message.length; ) {
+    for (let at = 0; at < message.length;) {
       const chunk = await next(chunks);
       compare(chunk, message.subarray(at, at + chunk.length));
       at += chunk.length;

@@ -89,15 +89,13 @@ export default render;`,
   expect(host.run(bare(program, "down", "--purge"))).toContain("ip link del");
 });
 
-test.each(["18.19.0", "20.20.2", "22.17.1", "23.11.0"])("Node %s is refused in one sentence", (version) => {
+test.each(["18.19.0", "24.21.0", "25.9.0"])("Node %s is refused in one sentence", (version) => {
   const { status, stderr } = checkNode(version);
   expect(status).toBe(1);
-  expect(stderr).toMatch(
-    new RegExp(`^heddle: Node ${version} cannot run Heddle; install Node 22\\.18.*\\n$`),
-  );
+  expect(stderr).toMatch(new RegExp(`^heddle: Node ${version} cannot run Heddle; install Node 26.*\\n$`));
 });
 
-test.each(["22.18.0", "24.0.0", "26.1.0"])("Node %s is accepted", (version) => {
+test.each(["26.0.0", "27.1.0"])("Node %s is accepted", (version) => {
   expect(checkNode(version)).toMatchObject({ status: 0, stderr: "" });
 });
 

@@ -1,5 +1,5 @@
 /** The page's side of the stream, without a browser. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { RightsAnswer } from "../../api/index.ts";
 import { EventParser } from "./event-parser.ts";
@@ -12,9 +12,9 @@ const event = (name: string, data: unknown, id?: string) => ({
   ...(id && { id }),
 });
 
-test("the parser returns the same events wherever the bytes are cut", () => {
+test("the parser returns the same events wherever the bytes are cut", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.string({ unit: fc.constantFrom("a", ": ", "\n", "é", "\u2028", "😀") })),
       cuts,

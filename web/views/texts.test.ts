@@ -1,5 +1,5 @@
 /** Texts that the page reads: values of keys, its own address, and addresses in the search box. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { href, parseRoute } from "../frame/route.ts";
 import { bytesOf, textOf } from "./keys/value-text.ts";
@@ -15,11 +15,11 @@ test.each([
   expect(textOf(Buffer.from(text)).encoding).toBe(encoding);
 });
 
-test("a value survives a text area, which changes its line endings", () => {
+test("a value survives a text area, which changes its line endings", async () => {
   const texts = fc
     .array(fc.constantFrom("a", "\r", "\n", "\r\n", "\ufeff", "é"))
     .map((parts) => Buffer.from(parts.join("")));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.uint8Array(), texts), (bytes) => {
       const { encoding, text } = textOf(bytes);
       expect(bytesOf({ encoding, text: text.replace(/\r\n?/g, "\n") })).toEqual(Uint8Array.from(bytes));
@@ -27,12 +27,12 @@ test("a value survives a text area, which changes its line endings", () => {
   );
 });
 
-test("a link leads to its subject and filter, whatever their characters", () => {
+test("a link leads to its subject and filter, whatever their characters", async () => {
   const text = fc.oneof(
     fc.string({ minLength: 1 }),
     fc.string({ unit: fc.constantFrom("/", "?", "%", "#", " ", "é", "😀"), minLength: 1 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (subject, filter) => {
       const { hash } = new URL(href("keys", subject, { filter }), "http://localhost/ui/");
       expect(parseRoute(hash)).toEqual({ view: "keys", subject, query: { filter } });

@@ -1,5 +1,5 @@
 /** The filter language: results, errors, and robustness against arbitrary text and patterns. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { compileFilter } from "./evaluate.ts";
@@ -81,7 +81,7 @@ describe("expressions", () => {
     expect(() => compileFilter(text)(item)).toThrow(/^Failed to create boolean expression evaluator: /);
   });
 
-  test("any text is true, false or rejected, and causes no other error", () => {
+  test("any text is true, false or rejected, and causes no other error", async () => {
     const piece = fc.constantFrom(
       ...'Service Node Meta Tags . [ ] ( ) == != in not and or is empty contains matches "x" ` 80 -1 "/a" "(a*)*" é'.split(
         " ",
@@ -91,7 +91,7 @@ describe("expressions", () => {
       fc.array(piece, { maxLength: 20 }).map((pieces) => pieces.join(" ")),
       fc.string(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, (expression) => {
         try {
           expect(typeof compileFilter(expression)(item)).toBe("boolean");
@@ -103,7 +103,7 @@ describe("expressions", () => {
     );
   });
 
-  test("generated expressions have the same result as equivalent JavaScript", () => {
+  test("generated expressions have the same result as equivalent JavaScript", async () => {
     const leaf = fc.constantFrom(
       ["Service.Port == 80", true] as const,
       ["Node.Meta.rack == b", false] as const,
@@ -120,7 +120,7 @@ describe("expressions", () => {
         fc.tuple(tie("tree"), tie("tree")).map(([a, b]) => [`(${a[0]}) or (${b[0]})`, a[1] || b[1]] as const),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(tree, ([text, holds]) => {
         fc.pre(text.length < 4000);
         expect(compileFilter(text)(item)).toBe(holds);

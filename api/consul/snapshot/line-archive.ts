@@ -70,7 +70,7 @@ class LineReader {
   }
 
   add(bytes: Uint8Array): void {
-    for (let start = 0; start < bytes.length; ) {
+    for (let start = 0; start < bytes.length;) {
       if (this.#end) throw damaged("the file continues after its end");
       const end = bytes.indexOf(10, start) + 1;
       const part = bytes.subarray(start, end || bytes.length);

@@ -1,7 +1,7 @@
 /** Snapshots over HTTP: what they restore, what they leave unchanged, and that a damaged one has no effect. */
 import { randomBytes } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { historyAgeDefaultMs } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
@@ -162,7 +162,7 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
 
   test("unpacks to the packed records, however the data is split", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(record), fc.integer({ min: 1, max: 200 }), async (records, size) => {
+      fc.property(fc.array(record), fc.integer({ min: 1, max: 200 }), async (records, size) => {
         const packed = await bytesOf(pack(head, records));
         const unpacked = await unpackSnapshot(parts(packed, size));
         expect(unpacked.head).toEqual({ heddle: "snapshot", version: 1, ...head });
@@ -177,7 +177,7 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
     const records = [{ key: "kv/a", value: Buffer.from("value") }];
     const packed = await bytesOf(pack(head, records));
     await fc.assert(
-      fc.asyncProperty(fc.nat(packed.length - 1), fc.integer({ min: 1, max: 255 }), async (at, flip) => {
+      fc.property(fc.nat(packed.length - 1), fc.integer({ min: 1, max: 255 }), async (at, flip) => {
         const changed = Buffer.from(packed);
         changed[at] = (changed[at] ?? 0) ^ flip;
         const result = await unpackSnapshot(parts(changed)).catch((error: { code?: string }) => error.code);

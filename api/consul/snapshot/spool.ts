@@ -79,7 +79,7 @@ export class Spool implements Rereadable {
     const file = await this.#file;
     const decipher = createDecipheriv(algorithm, this.#key, counter);
     const buffer = Buffer.alloc(partBytes);
-    for (let at = 0; file && at < this.#fileBytes; ) {
+    for (let at = 0; file && at < this.#fileBytes;) {
       const { bytesRead } = await file.handle.read(buffer, 0, Math.min(partBytes, this.#fileBytes - at), at);
       if (bytesRead === 0) return;
       at += bytesRead;

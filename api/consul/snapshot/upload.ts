@@ -15,7 +15,7 @@ export async function unpackUpload(request: ApiRequest, bytesMax = snapshotBytes
   } finally {
     // Some clients read no answer while they send, and would see a broken connection instead of the reason.
     const discard = async () => {
-      for (let bytes = 0; !isAnswered && bytes <= snapshotLimits.refusedUploadBytesMax; ) {
+      for (let bytes = 0; !isAnswered && bytes <= snapshotLimits.refusedUploadBytesMax;) {
         const part = await parts.next();
         if (part.done) break;
         bytes += part.value.length;

@@ -190,7 +190,7 @@ export class Link implements LinkedDatacenter {
   async #run(): Promise<void> {
     const { clock, limits } = this.#context;
     const { signal } = this.#ending;
-    for (let server = this.certificate.record.servers[0] ?? ""; !signal.aborted; ) {
+    for (let server = this.certificate.record.servers[0] ?? ""; !signal.aborted;) {
       const startMs = clock.monotonicMs();
       await this.#follow(server).catch((error: unknown) => {
         this.#error = causeOf(error);

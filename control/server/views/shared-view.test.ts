@@ -1,5 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { ViewMirror } from "../../agent/view-mirror.ts";
 import { controlServerLimits } from "../../limits.ts";
@@ -40,8 +40,8 @@ describe("a view and its mirrors", () => {
     expect(mirror.revision).toBe(7);
   });
 
-  test("are equal after each update, whichever updates were missed, and mirrors never go back", () => {
-    fc.assert(
+  test("are equal after each update, whichever updates were missed, and mirrors never go back", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
         fc.integer({ min: 1, max: 5 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type Cidr,
@@ -74,14 +74,14 @@ describe("whereIs()", () => {
     expect(standpoints.whereIs(parseCidr("10.0.0.5/32"))).toEqual({ node: "a", zone: "z1" });
   });
 
-  test("returns the same as a scan of all prefixes", () => {
+  test("returns the same as a scan of all prefixes", async () => {
     const cidr = fc
       .tuple(fc.nat(255), fc.integer({ min: 20, max: 32 }))
       .map(([last, prefix]): Cidr => cidrFromIp(parseIp(`10.0.0.${last}`), prefix));
     const nodePrefixes = fc.array(fc.record({ cidr, node: fc.constantFrom("n1", "n2", "n3") }), {
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(nodePrefixes, cidr, (prefixes, subnet) => {
         const zones: Record<string, string> = { n1: "z1", n2: "z1", n3: "z2" };
         const specs = Object.fromEntries(

@@ -12,8 +12,7 @@ import { barrierAnswer, barrierLimits, pollUntil } from "../../process/barrier.t
 import type { ServerHooks } from "../server-part.ts";
 
 export type NodeProgress =
-  | { readonly kind: "applied" }
-  | { readonly kind: "pending"; readonly reason: string };
+  { readonly kind: "applied" } | { readonly kind: "pending"; readonly reason: string };
 
 /** By the node's name in lower case. */
 export type Progress = readonly (readonly [node: string, progress: NodeProgress])[];

@@ -80,7 +80,7 @@ export function collectionOf(
   return {
     async list(onObject, signal) {
       let objects = 0;
-      for (let next = ""; ; ) {
+      for (let next = ""; ;) {
         const query = { ...selectors, limit: String(limits.listPageSize), ...(next && { continue: next }) };
         const { metadata, items } = await page(query, signal);
         objects += items?.length ?? 0;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { stringify } from "yaml";
 import { isFabricError } from "../../../base/errors/index.ts";
@@ -83,7 +83,7 @@ test.each([
   expect(open(file)).toThrow(message);
 });
 
-test("any settings give credentials or an error with a code", () => {
+test("any settings give credentials or an error with a code", async () => {
   const key = fc.constantFrom(
     "server",
     "token",
@@ -92,7 +92,7 @@ test("any settings give credentials or an error with a code", () => {
     "tls-server-name",
   );
   const settings = fc.dictionary(key, fc.oneof(fc.string(), fc.constantFrom(server, null, 1, true, [], {})));
-  fc.assert(
+  await fc.assert(
     fc.property(settings, settings, (user, cluster) => {
       try {
         return open(config(user, cluster))().server.startsWith("https://");

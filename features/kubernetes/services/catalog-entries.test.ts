@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { printable } from "../../../base/files/index.ts";
 import { assertNoRegistrarMeta, defaultAgentLimits, planService } from "../../../registry/index.ts";
@@ -90,7 +90,7 @@ test.each([
   expect(plan([service])).toMatchObject({ entries: [], warnings: [expect.stringContaining(message)] });
 });
 
-test("any annotations yield an entry that the agent accepts, and printable messages", () => {
+test("any annotations yield an entry that the agent accepts, and printable messages", async () => {
   const metaKey = fc.oneof(
     fc.constantFrom("heddle-source", "heddle-provides", "__proto__", "team"),
     fc.string(),
@@ -100,7 +100,7 @@ test("any annotations yield an entry that the agent accepts, and printable messa
     metaKey.map((each) => `service-meta-${each}`),
   );
   const value = fc.oneof(fc.string(), fc.constantFrom("\ud800", "a\u001b[2J", "é".repeat(300)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(key, value), (annotations) => {
       const { entries, warnings } = plan([kubernetesService("shop/web", { annotations })]);
       expect(entries).toHaveLength(1);

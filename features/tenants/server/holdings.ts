@@ -38,8 +38,7 @@ export interface Holding {
 
 /** Removes an entry, or names its keys in the store, which are deleted together with others. */
 type Removal<Entry> =
-  | ((entry: Entry) => Promise<unknown> | undefined)
-  | { keys(entry: Entry): readonly string[] };
+  ((entry: Entry) => Promise<unknown> | undefined) | { keys(entry: Entry): readonly string[] };
 
 export interface HoldingKind {
   readonly title: HoldingTitle;

@@ -139,7 +139,7 @@ export function iptablesTable(saved: string, family: string, name: string): Tabl
 function extensionsOf(text: string): Extension[] {
   const extensions: Extension[] = [{ flag: "-m", name: "ip", options: [] }];
   const words = wordsOf(text);
-  for (let at = 0; at < words.length; ) {
+  for (let at = 0; at < words.length;) {
     const isNegated = words[at] === "!";
     if (isNegated) at++;
     const name = words[at++] ?? "";

@@ -54,7 +54,7 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
   function answerWith(respond: (request: Buffer, socket: Socket) => void): Promise<void> {
     return listen((socket) => {
       const parts: Buffer[] = [];
-      socket.on("data", (part) => parts.push(part));
+      socket.on("data", (part: Buffer) => parts.push(part));
       socket.on("end", () => respond(Buffer.concat(parts), socket));
     });
   }
@@ -68,7 +68,7 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
 
   function ended(child: ChildProcessWithoutNullStreams): Promise<Ended> {
     const parts: Buffer[] = [];
-    child.stdout.on("data", (part) => parts.push(part));
+    child.stdout.on("data", (part: Buffer) => parts.push(part));
     return new Promise((resolve) =>
       child.on("close", (status) => resolve({ status, stdout: Buffer.concat(parts).toString() })),
     );
@@ -218,7 +218,7 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
     child.stdin.end(input);
     const socket = await connected;
     await interrupt(child);
-    socket.on("data", (part) => parts.push(part));
+    socket.on("data", (part: Buffer) => parts.push(part));
     socket.on("end", () => socket.end(Buffer.from([0])));
     expect((await result).status).toBe(0);
     expect(Buffer.concat(parts).equals(Buffer.concat([Buffer.from("CNI_COMMAND=ADD\0\0"), input]))).toBe(

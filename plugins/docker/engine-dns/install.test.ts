@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { serversIn, withServers } from "./daemon-json.ts";
@@ -95,13 +95,13 @@ test.each([
   expect([text(), existsSync(`${path}.heddle`)]).toEqual([before, false]);
 });
 
-test("an edit changes the key dns and no other setting", () => {
+test("an edit changes the key dns and no other setting", async () => {
   const servers = fc.array(fc.ipV4(), { maxLength: 3 });
   const settings = fc.dictionary(
     fc.constantFrom("a", "dns-opts", 'x"dns'),
     fc.oneof(fc.record({ dns: servers }), fc.constant('"dns": []')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       settings,
       fc.option(servers, { nil: undefined }),

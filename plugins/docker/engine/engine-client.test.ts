@@ -1,7 +1,7 @@
 /** Tests the client with a scripted engine over a real socket. */
 import { createServer, type RequestListener, type Server } from "node:http";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
@@ -253,8 +253,8 @@ describe("an event", () => {
     ]);
   });
 
-  test("never causes an error, for any line", () => {
-    fc.assert(fc.property(fc.oneof(fc.string(), fc.json()), (line) => void parseEvent(line)));
+  test("never causes an error, for any line", async () => {
+    await fc.assert(fc.property(fc.oneof(fc.string(), fc.json()), (line) => void parseEvent(line)));
   });
 });
 
@@ -311,8 +311,8 @@ describe("a program in a container", () => {
     await expect(client.exec("web", ["yes"], { signal: stop.signal, onOutput })).rejects.toBeDefined();
   });
 
-  test("has the same output for any chunks of its frames", () => {
-    fc.assert(
+  test("has the same output for any chunks of its frames", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.string(), { maxLength: 6 }),
         fc.array(fc.integer({ min: 1, max: 9 })),

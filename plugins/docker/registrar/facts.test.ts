@@ -1,5 +1,5 @@
 /** Tests with inspections of Docker Engine 20.10 and 28, and with invalid ones. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { markHostOnly, portOf, readFacts } from "./facts.ts";
@@ -144,8 +144,8 @@ describe("an inspection", () => {
     expect(marked?.published).toEqual([{ number: 80, protocol: "tcp", hostPort: 8080, ...expected }]);
   });
 
-  test("never causes an error, for any input", () => {
-    fc.assert(fc.property(fc.jsonValue(), (value) => void readFacts(value, inShop, limits)));
+  test("never causes an error, for any input", async () => {
+    await fc.assert(fc.property(fc.jsonValue(), (value) => void readFacts(value, inShop, limits)));
   });
 });
 

@@ -1,5 +1,5 @@
 /** Labels and variables: a table of both naming schemes, and checks with arbitrary text. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { readFields } from "./fields.ts";
 
@@ -118,14 +118,14 @@ describe("an application's variables", () => {
   });
 });
 
-test("any labels are read without an error", () => {
+test("any labels are read without an error", async () => {
   const name = fc.oneof(
     fc.string(),
     fc.string().map((text) => `heddle.${text}`),
     fc.string().map((text) => `heddle.service.${text}`),
     fc.string().map((text) => `SERVICE_${text}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(name, fc.string()), fc.dictionary(name, fc.string()), (labels, environment) => {
       readFields(labels, environment);
     }),

@@ -1,5 +1,5 @@
 /** Tests the registrations of a container: ports, addresses, ids, checks, names. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { describeFault } from "../../../base/errors/index.ts";
@@ -279,7 +279,7 @@ describe("names", () => {
   });
 });
 
-test("for any labels, ids are unique, everything is marked, and nothing throws", () => {
+test("for any labels, ids are unique, everything is marked, and nothing throws", async () => {
   const field = fc.constantFrom(
     "service",
     "service.80",
@@ -302,7 +302,7 @@ test("for any labels, ids are unique, everything is marked, and nothing throws",
     value,
   );
   const ports = fc.array(fc.integer({ min: 1, max: 65_535 }).map(tcp), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(labels, ports, fc.boolean(), (wanted, exposed, inFabric) => {
       const facts = { ...plain, labels: wanted, exposed, attachments: inFabric ? [shop] : [] };
       const { registrations } = planContainer(facts, options);

@@ -1,5 +1,5 @@
 /** Tests the core with life cycles of containers as events, and its invariants after any events. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import type { EngineEvent } from "../engine/event.ts";
@@ -251,7 +251,7 @@ describe("a service id that two containers request", () => {
   });
 });
 
-test("after any events and a last inspection, the registrations match the running containers", () => {
+test("after any events and a last inspection, the registrations match the running containers", async () => {
   const id = fc.constantFrom("a", "b");
   const time = fc.integer({ min: 0, max: 50 });
   const action = fc.constantFrom(
@@ -272,7 +272,7 @@ test("after any events and a last inspection, the registrations match the runnin
     id.map((each): RegistrarEvent => ({ kind: "vanished", id: each })),
     id.map((each): RegistrarEvent => ({ kind: "overdue", id: each })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 20 }), fc.subarray(["a", "b"]), (events, running) => {
       const agent = new Agent().take(
         ...events.map((each) => (each.kind === "listed" ? { ...each, owned: [] } : each)),

@@ -152,7 +152,7 @@ async function readOrigins(options: EtcdStoreOptions): Promise<Origins> {
   };
   const cluster = connect();
   try {
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const span = { ...space.origins(), key: space.origin(count), limit: recordsPerPage };
       const request = create(RangeRequestSchema, span);
       const page = await cluster.call(calls.range, request, { action, repeatable: true, isLong: true });

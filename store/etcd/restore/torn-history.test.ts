@@ -1,5 +1,5 @@
 /** Watches see a replacement like a single transaction. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { StoreEvent, WatchBatch } from "../../store.ts";
 import { TornHistory } from "./torn-history.ts";
@@ -59,8 +59,8 @@ describe("a torn history", () => {
     expect(torn.take({ revision: 4, events: [] }, "gone")).toEqual({ revision: 4, events });
   });
 
-  test("reports the net changes in one batch, and rejects reads at revisions in between", () => {
-    fc.assert(
+  test("reports the net changes in one batch, and rejects reads at revisions in between", async () => {
+    await fc.assert(
       fc.property(fc.array(change), fc.array(change), fc.array(change), (before, between, after) => {
         const etcd = new Etcd();
         const torn = new TornHistory();

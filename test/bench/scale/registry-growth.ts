@@ -115,7 +115,7 @@ export function measureLock(): Promise<BenchRow[]> {
 /** The loop of Consul's clients: watch the key, and try to acquire it whenever it has no session. */
 async function contend(session: string): Promise<void> {
   const endMs = performance.now() + 120_000;
-  for (let index = "0"; performance.now() < endMs; ) {
+  for (let index = "0"; performance.now() < endMs;) {
     const seen = await ask("GET", `/v1/kv/lock?index=${index}`);
     index = seen.index;
     if (seen.text.includes('"Session"')) continue;

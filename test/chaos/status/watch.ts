@@ -217,7 +217,7 @@ export class StatusWatch {
   }
 
   async #until(isMet: () => boolean, maxMs: number): Promise<void> {
-    for (const endMs = nowMs() + maxMs; !isMet() && nowMs() < endMs; ) await wait(everyMs / 2);
+    for (const endMs = nowMs() + maxMs; !isMet() && nowMs() < endMs;) await wait(everyMs / 2);
   }
 
   async #ask(observer: string, api: ApiClient): Promise<void> {

@@ -35,7 +35,7 @@ export function findLeak(pid: number): Promise<string | undefined> | undefined {
 
 async function thoseThatStay(pid: number, suspects: readonly Descriptor[]): Promise<string | undefined> {
   let left = suspects;
-  for (const endMs = performance.now() + staysMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + staysMs; performance.now() < endMs;) {
     await sleep(pauseMs);
     const now = new Set(uselessDescriptors(pid));
     left = left.filter((each) => now.has(each));

@@ -1,5 +1,5 @@
 /** The steps of the cluster, from views that are written as `s1 (s2) s3!`: a voter, a learner, and a silent voter. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../../base/addr/index.ts";
 import { memberOf, viewOf } from "../../../../test/fixtures/etcd-views.ts";
@@ -155,11 +155,11 @@ test("conditionsOf() times neither the learner of two servers nor anything witho
   ]);
 });
 
-test("no step costs the quorum, or adds a second learner", () => {
+test("no step costs the quorum, or adds a second learner", async () => {
   const voters = fc.array(fc.constantFrom("", "", "!"), { minLength: 1, maxLength: 6 });
   const learner = fc.constantFrom("", " (s7)", " (s7)!", " (s7)?");
   const overdue = fc.record({ learner: fc.boolean(), twoVoters: fc.boolean(), care: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(voters, learner, overdue, fc.integer({ min: 1, max: 8 }), (marks, last, late, n) => {
       const view = viewOf(marks.map((mark, index) => `s${index + 1}${mark}`).join(" ") + last);
       const name = `s${n}`;

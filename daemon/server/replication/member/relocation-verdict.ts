@@ -17,8 +17,7 @@ export interface ClaimResult {
 }
 
 export type RelocationVerdict =
-  | { readonly kind: "move" | "wait" }
-  | { readonly kind: "blocked"; readonly sighting: Sighting };
+  { readonly kind: "move" | "wait" } | { readonly kind: "blocked"; readonly sighting: Sighting };
 
 /** @param hasLeader true if the etcd on this host has a leader, and may therefore be the one that the others see */
 export function judgeResults(

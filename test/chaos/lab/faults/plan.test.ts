@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seeded } from "../../../fuzz/mutate.ts";
 import { allKinds, atOnceMax, planFaults, printPlan } from "./plan.ts";
@@ -12,8 +12,8 @@ test("planFaults() returns the same plan for the same seed, and a different one 
   expect(printPlan(planOf(1))).not.toEqual(printPlan(planOf(2)));
 });
 
-test("planFaults() respects the concurrency limit, groups, fault-free periods and the end time", () => {
-  fc.assert(
+test("planFaults() respects the concurrency limit, groups, fault-free periods and the end time", async () => {
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const { faults, calms } = planOf(seed);
       expect(calms).toHaveLength(2);
@@ -33,8 +33,8 @@ test("planFaults() respects the concurrency limit, groups, fault-free periods an
   );
 });
 
-test("planFaults() plans every kind about equally often", () => {
-  fc.assert(
+test("planFaults() plans every kind about equally often", async () => {
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const { faults } = planOf(seed);
       const counts = allKinds.map((kind) => faults.filter((fault) => fault.kind === kind).length);

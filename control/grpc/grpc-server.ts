@@ -129,8 +129,8 @@ export class GrpcServer {
     const refusal = isGrpc
       ? { ":status": 200, "content-type": "application/grpc", "grpc-status": statusCode.unimplemented }
       : { ":status": 415 };
+    // node:http2 closes an unread stream after its response. An earlier `close` would discard the response.
     stream.respond(refusal, { endStream: true });
-    stream.close(constants.NGHTTP2_NO_ERROR);
   }
 }
 

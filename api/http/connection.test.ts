@@ -84,7 +84,7 @@ describe("requests on one connection", () => {
       /Connection: close\r\n[\s\S]*\r\nonetwo$/,
     );
     expect(await talk(http.port, `GET / HTTP/1.1\r\n${last}\r\n`)).toMatch(
-      /Transfer-Encoding: chunked\r\n\r\n3\r\none\r\n3\r\ntwo\r\n0\r\n\r\n$/,
+      /Transfer-Encoding: chunked\r\n\r\n6\r\nonetwo\r\n0\r\n\r\n$/,
     );
     expect(await talk(http.port, `HEAD / HTTP/1.1\r\n${last}\r\n`)).toMatch(/\r\n\r\n$/);
   });

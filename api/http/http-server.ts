@@ -13,7 +13,7 @@ import type { Socket } from "node:net";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { detach, guardEvents, guardServer, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
-import { keepSocket, socketKeeper } from "../../base/files/index.ts";
+import { keepSocket, socketKeeper, stopAccepting } from "../../base/files/index.ts";
 import { Slots } from "../../base/queue/index.ts";
 import { mayWait, type ResponseTimes, withoutWait } from "../metrics/response-times.ts";
 import { ConnectionShares } from "./connection-shares.ts";
@@ -155,7 +155,7 @@ export class HttpServer implements Departures {
   }
 
   async close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const closed = stopAccepting(this.#server, this.#silent);
     const closing = new FabricError("API_CLOSING", "the process is stopping; retry, or use another server");
     if (this.#polls) {
       this.#polls.closing = closing;

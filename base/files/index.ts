@@ -23,6 +23,7 @@ export {
   setSocketKeeper,
   socketKeeper,
 } from "./socket-keeper.ts";
+export { stopAccepting } from "./stop-accepting.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeFile,

@@ -10,6 +10,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { detach, guardServer } from "../../../base/defects/index.ts";
+import { stopAccepting } from "../../../base/files/index.ts";
 import { listenPrivately, removeSocket } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 
@@ -76,7 +77,7 @@ export class PluginServer {
 
   /** Accepts no further call, completes running ones, and removes the socket. */
   async close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const closed = stopAccepting(this.#server, this.#receiving);
     const late = setTimeout(() => {
       for (const socket of this.#receiving) socket.destroy();
     }, this.#limits.closeGraceMs);

@@ -16,7 +16,7 @@ import {
   symlinkSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pageSourcesFile } from "../../cli/bundle/page.ts";
 import { packagedEtcd } from "../../daemon/server/replication/member/program.ts";
 import { projectRoot } from "../rules/source-files.ts";
@@ -70,7 +70,8 @@ export function copyProgram(root: string, program: string): void {
 
 export function copyLibraries(root: string, program: string): void {
   for (const library of librariesOf(program)) {
-    const to = join(root, library);
+    // The image has no ld.so.cache, so its loader searches only the standard folders.
+    const to = join(root, /^(?:\/usr)?\/lib/.test(library) ? library : join("/usr/lib", basename(library)));
     if (existsSync(to)) continue;
     mkdirSync(dirname(to), { recursive: true });
     cpSync(realpathSync(library), to);

@@ -3,9 +3,10 @@
  * across two hosts. The first host has Docker 29, and the second Debian's earlier engine.
  * The tests build on each other.
  */
-import { writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { copyLibraries } from "../lab/base-image.ts";
 import { run, waitFor } from "../lab/command.ts";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
@@ -32,8 +33,9 @@ const programsImage = "programs:lab";
 /** Imports the host's nginx and Redis with their libraries. */
 function importPrograms(host: Host): void {
   const files = ["/usr/sbin/nginx", "/usr/bin/redis-server", "/usr/bin/redis-cli"];
-  const libraries = new Set(run(["ldd", ...files]).match(/\/\S+(?= \(0x)/g));
-  const tar = `tar -ch ${[...files, ...libraries, "/etc/passwd", "/etc/group"].join(" ")}`;
+  const root = mkdtempSync(join(host.dataDir, "..", "image-"));
+  for (const file of files) copyLibraries(root, file);
+  const tar = `tar -ch ${files.join(" ")} /etc/passwd /etc/group -C ${root} .`;
   run(["sh", "-ec", `${tar} | docker -H unix://${lab.engine(host).socketPath} import - ${programsImage}`]);
 }
 

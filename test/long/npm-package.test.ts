@@ -1,7 +1,7 @@
 /** The npm package in an empty folder, run without this checkout and with a bare environment. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { cidrContains, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { joined } from "../e2e/conditions.ts";
@@ -18,7 +18,7 @@ const program = join(directory, "node_modules/.bin/heddle");
 const bare = (...command: readonly string[]) => [
   "env",
   "-i",
-  "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+  `PATH=${dirname(run(["sh", "-c", "command -v npm"]))}:/usr/sbin:/usr/bin:/sbin:/bin`,
   `HOME=${directory}`,
   `HEDDLE_RUN_DIR=${host.runDir}`,
   `HEDDLE_DATA_DIR=${host.dataDir}`,

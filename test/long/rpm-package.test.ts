@@ -24,9 +24,9 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("it requires nftables and nothing else", () => {
+test("it requires libatomic, nftables and nothing else", () => {
   const required = run(["rpm", "-qp", "--requires", file]).trim().split("\n");
-  expect(required.filter((each) => !/^(rpmlib\(|\/bin\/sh)/.test(each))).toEqual(["nftables"]);
+  expect(required.filter((each) => !/^(rpmlib\(|\/bin\/sh)/.test(each))).toEqual(["libatomic", "nftables"]);
 });
 
 test("its scripts are shell, and start no service", () => {

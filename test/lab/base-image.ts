@@ -88,7 +88,8 @@ function copyPackages(root: string): void {
   const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
     JSON.parse(readFileSync(join(projectRoot, "dist/current", name), "utf8")),
   );
-  const bundled = sources.flatMap((path) => /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []);
+  // A scope is copied whole, because the bundler also resolves the packages of which it keeps nothing.
+  const bundled = sources.flatMap((path) => /^node_modules\/([^/]+)/.exec(path)?.[1] ?? []);
   const modules = realpathSync(join(projectRoot, "node_modules"));
   // A package's own source map may name files that it does not have.
   const names = [...new Set([...bundled, "esbuild", "@esbuild", "@koromix"])];

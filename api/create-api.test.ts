@@ -115,6 +115,7 @@ describe("/v1/heddle", () => {
   };
   const calls: unknown[] = [];
   const fabric: FabricBackend = {
+    withDefaults: (network) => network,
     networks: async () => [network],
     createNetwork: async (spec: NetworkSpec) => {
       calls.push(spec);

@@ -38,6 +38,7 @@ import {
 } from "../daemon/agent/index.ts";
 import { certificateFilesPart, configurationPart, faultsPart, filesPart } from "../daemon/process/index.ts";
 import { bgpPart } from "./bgp/agent/part.ts";
+import { closedDefaultsPart } from "./closed-defaults/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { conntrackRoomPart } from "./conntrack-room/part.ts";
@@ -117,6 +118,7 @@ export const agentParts: readonly AgentPart[] = [
   leavePart,
   tracePart,
   flowLogPart,
+  closedDefaultsPart,
   releasesPart,
   knownServersPart,
   ownAddressPart,

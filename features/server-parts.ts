@@ -35,6 +35,7 @@ import {
   tokensPart,
 } from "../daemon/server/index.ts";
 import { bgpPart } from "./bgp/server/part.ts";
+import { closedDefaultsPart } from "./closed-defaults/server/part.ts";
 import { consulMovePart } from "./consul-move/server/part.ts";
 import { encryptionPart } from "./encryption/part.ts";
 import { fabricStatusPart } from "./fabric-status/part.ts";
@@ -79,6 +80,7 @@ export const serverParts: readonly ServerPart[] = [
   backupsPart,
   clusterPart,
   fabricStatusPart,
+  closedDefaultsPart,
   policyPart,
   bgpPart,
   encryptionPart,

@@ -32,6 +32,7 @@ export type {
   UnconfirmedClaim,
 } from "./plan/claims.ts";
 export { nodeOwnerId } from "./plan/claims.ts";
+export { withClosedDefaults } from "./plan/closed-defaults.ts";
 export { deniedRanges, deniedRangesMax, deniesMetadata, metadataRanges } from "./plan/denied-ranges.ts";
 export {
   changeNetwork,

@@ -72,12 +72,17 @@ export interface FabricNetwork {
   readonly policy: Isolation;
   /** Its containers and those on the hosts' own bridges do not reach each other. */
   readonly separate?: true;
-  /** Closes it to machines outside of the fabric: always, or if the node's Docker closes its own bridges to them. */
-  readonly routedClients?: "closed" | "auto";
+  /**
+   * Closes it to machines outside of the fabric. With `auto`, the options of Docker can open it. `beside-docker` is the
+   * same, but only on a node whose Docker closes its own bridges, as in release 0.10.0.
+   */
+  readonly routedClients?: "closed" | "auto" | "beside-docker";
   /** Its containers have the floor of nft/tenant-floor.ts. */
   readonly tenant?: string;
   /** Outside ranges that its containers never reach. */
   readonly deny?: readonly Cidr[];
+  /** Outside ranges in which they reach only name servers. */
+  readonly denyExceptDns?: readonly Cidr[];
 }
 
 /** The fabric's machines, and what the containers of tenants reach there. */

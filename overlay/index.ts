@@ -15,6 +15,7 @@ export {
   backendNames,
   backendOf,
   hasSegment,
+  isAdvertised,
   knownBackends,
   segmentOf,
 } from "./backends/index.ts";
@@ -99,6 +100,7 @@ export {
   type PathMonitor,
   type PathObservation,
 } from "./monitor/index.ts";
+export { dnsPort } from "./nft/denied.ts";
 export { isGuestPort } from "./nft/host-facts.ts";
 export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/refusals.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";

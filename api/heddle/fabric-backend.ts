@@ -37,6 +37,8 @@ export interface FabricBackend {
     action: string,
     network: Pick<NetworkSpec, "name" | "labels" | "docker" | "swarm">,
   ): Promise<void>;
+  /** Adds the defaults of the fabric's level, which the other methods leave out. */
+  withDefaults(network: NetworkRecord): NetworkRecord;
   /** Draws the pools that the spec lacks. @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, TENANT_NOT_FOUND */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */

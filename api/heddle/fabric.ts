@@ -48,7 +48,7 @@ export const networkSpec = z
       .boolean()
       .exactOptional()
       .describe(
-        "Its containers and those on the hosts' own bridges, such as Docker's, do not reach each other.",
+        "Its containers and those on the hosts' own bridges, such as Docker's, do not reach each other. Default: true.",
       ),
     docker: z
       .boolean()
@@ -63,13 +63,13 @@ export const networkSpec = z
     routedClients: routedClients
       .exactOptional()
       .describe(
-        "Access of machines outside of the fabric to the addresses of its containers. `auto`, the default, which responses omit: closed on nodes whose Docker closes its own bridges, unless BGP announces the network. `closed`: closed on all nodes. `firewall`: only the hosts' firewalls decide.",
+        "Access of machines outside of the fabric to the addresses of its containers. `auto`, the default, which responses omit: closed, unless BGP announces the network or an option of Docker opens it. `closed`: closed in any case. `firewall`: only the hosts' firewalls decide.",
       ),
     deny: ranges.describe("Outside ranges that its containers never reach, whatever their policies say."),
     allowMetadata: z
       .boolean()
       .exactOptional()
-      .describe("Lets the containers of a tenant's network reach the metadata addresses of clouds."),
+      .describe("Lets its containers reach the metadata addresses of clouds."),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
     labels: z
       .record(labelText, labelText)
@@ -90,6 +90,12 @@ const network = z
       .exactOptional()
       .describe(
         "Increases with each change. It is below 1,000,000 in a network of a release before 0.9.0, for which `auto` is not the default.",
+      ),
+    closedByDefault: z
+      .literal(true)
+      .exactOptional()
+      .describe(
+        "Absent until the upgrade from 0.10.0 is finished. The defaults of `separate`, `routedClients` and `allowMetadata` are then those of that release.",
       ),
     deleting: z.literal(true).exactOptional(),
   })
@@ -167,8 +173,9 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
         200: { description: "Networks, sorted by name.", schema: z.array(z.union([network, sharedNetwork])) },
       },
       async handle(call) {
-        const ofTenant = await networksOfTenant(call.rights(), fabric);
-        return json(call, ofTenant ? listedNetworks(ofTenant) : await fabric.networks());
+        const networks = async () => (await fabric.networks()).map(fabric.withDefaults);
+        const ofTenant = await networksOfTenant(call.rights(), { networks });
+        return json(call, ofTenant ? listedNetworks(ofTenant) : await networks());
       },
     }),
     operation({
@@ -181,7 +188,7 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       body: networkSpec.partial({ pools: true }),
       answers: { 201: { description: "The network.", schema: network } },
       handle: async (call, { body: { pools = [], ...spec } }) =>
-        json(call, await fabric.createNetwork({ ...spec, pools }), {}, 201),
+        json(call, fabric.withDefaults(await fabric.createNetwork({ ...spec, pools })), {}, 201),
     }),
     operation({
       id: "updateNetwork",
@@ -211,7 +218,8 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
           "Give labels, pools, separate, docker, swarm, routedClients, deny, removeDeny or allowMetadata",
         ),
       answers: { 200: { description: "The network.", schema: network } },
-      handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),
+      handle: async (call, { body }) =>
+        json(call, fabric.withDefaults(await fabric.updateNetwork(call.rest, body))),
     }),
     operation({
       id: "deleteNetwork",

@@ -3,12 +3,13 @@ import type { ContainerList } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { ago } from "../../base/text/index.ts";
 import { routedClientsOf } from "../../ipam/index.ts";
+import { isAdvertised } from "../../overlay/index.ts";
 import { type KubernetesPolicy, policyOf } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { containerTable, fields, poolTable, sections, someOf } from "./address-tables.ts";
-import { isAdvertised, isOutline, showDenied, showLabels } from "./network.ts";
+import { isOutline, showDenied, showLabels } from "./network.ts";
 
 const reach = {
   isolated: "its containers reach each other and the outside",

@@ -15,7 +15,7 @@ import {
   type NetworkSpec,
   type RoutedClients,
 } from "../../ipam/index.ts";
-import { type BackendName, backendOf } from "../../overlay/index.ts";
+import { type BackendName, isAdvertised } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
@@ -160,10 +160,6 @@ export function showDenied(network: NetworkRecord): string {
   return [...(network.deny ?? []), ...metadata].join(", ") || "none";
 }
 
-export function isAdvertised(network: NetworkRecord): boolean {
-  return network.advertise || backendOf(network)?.usesBgp === true;
-}
-
 export function showLabels(labels: Labels = {}): string | undefined {
   return (
     Object.entries(labels)
@@ -193,7 +189,7 @@ export async function list(options: RemoteOptions): Promise<void> {
               network.backend,
               network.mtu,
               network.masquerade ? "yes" : "no",
-              network.separate ? `${network.policy},separate` : network.policy,
+              network.separate ? network.policy : `${network.policy},no-separate`,
               isAdvertised(network) ? "yes" : "no",
               [network.docker && "yes", network.swarm && "swarm"].filter(Boolean).join() || "no",
               showLabels(network.labels),
@@ -258,7 +254,7 @@ function specOf(
     ...(encrypt && { backend: "wireguard" }),
     masquerade,
     policy,
-    ...(separate && { separate }),
+    ...(separate !== undefined && { separate }),
     ...(docker && { docker }),
     ...(swarm && { swarm }),
     ...(routedClients && { routedClients }),

@@ -109,7 +109,9 @@ function describe(
           "An earlier finish has saved its backup, and has not ended. These steps remain:",
           [...changes, "Record the end."],
         ];
-  return [title, ...steps.map((step, index) => `  ${index + 1}. ${step}`)].join("\n");
+  return [title, ...steps.map((step, index) => `  ${index + 1}. ${step.replaceAll("\n", "\n     ")}`)].join(
+    "\n",
+  );
 }
 
 /** The name has the time, so that no earlier backup is replaced. */

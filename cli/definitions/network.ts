@@ -7,7 +7,8 @@ import { define, remote } from "./options.ts";
 const backends = backendNames.map((name) => `${name}: ${knownBackends[name].summary}`);
 
 const separateHelp =
-  "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open";
+  "keep the network apart from containers on the hosts' own bridges, such as Docker's; published ports stay open (default)";
+const noSeparateHelp = "let containers on those bridges count as their node, which reaches all containers";
 
 export const dockerHelp =
   "keep a Docker network of the same name on every host, also on those that join later";
@@ -16,12 +17,12 @@ export const swarmHelp =
 export const ipv6Help = "draw an IPv6 pool too, although --docker, --swarm or --pool is given";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
 export const metadataHelp =
-  "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
+  "let the containers reach the metadata addresses of clouds, which may hand out the host's credentials";
 
 const routedClients = () =>
   new Option(
     "--routed-clients <setting>",
-    "access of machines outside of the fabric to the containers' addresses: closed on nodes whose Docker closes its own bridges (auto, as in a new network), closed on all nodes (closed), or left to the hosts' firewalls (firewall)",
+    "access of machines outside of the fabric to the containers' addresses: closed unless BGP announces the network or an option of Docker opens it (auto, the default), closed in any case (closed), or left to the hosts' firewalls (firewall)",
   ).choices(routedClientSettings);
 
 export function defineNetwork(program: Command): void {
@@ -84,6 +85,7 @@ export function defineNetwork(program: Command): void {
         .default("isolated"),
     )
     .option("--separate", separateHelp)
+    .option("--no-separate", noSeparateHelp)
     .addOption(routedClients())
     .option("--deny <cidr...>", denyHelp)
     .option("--allow-metadata", metadataHelp)
@@ -101,7 +103,7 @@ export function defineNetwork(program: Command): void {
       "heddle network update shop --pool 10.30.0.0/16",
       "heddle network update shop --docker",
       "heddle network update shop --ipv6",
-      "heddle network update shop --separate",
+      "heddle network update shop --no-separate",
       "heddle network update shop --routed-clients firewall",
       "heddle network update shop --deny 192.168.0.0/16 --remove-deny 192.168.7.0/24",
       "heddle network update shop --label stage=prod --remove-label team",
@@ -119,7 +121,7 @@ export function defineNetwork(program: Command): void {
     .option("--swarm", swarmHelp)
     .option("--no-swarm", "remove that network from Swarm; refused while a service uses it")
     .option("--separate", separateHelp)
-    .option("--no-separate", "let containers on those bridges count as their node again")
+    .option("--no-separate", noSeparateHelp)
     .addOption(routedClients())
     .option("--deny <cidr...>", `${denyHelp}; open connections end`)
     .option("--remove-deny <cidr...>", "denied ranges to take back")

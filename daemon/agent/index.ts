@@ -22,7 +22,7 @@ export { ServerAddresses } from "./connection/server-addresses.ts";
 export type { ContainerNames } from "./containers/container-names.ts";
 export { blocksPart, containerNamesPart, dottedNamesPart } from "./containers/part.ts";
 export type { Dataplane } from "./dataplane/dataplane.ts";
-export { type FabricView, followsDocker } from "./dataplane/fabric-view.ts";
+export type { FabricView } from "./dataplane/fabric-view.ts";
 export type { NodeFacts } from "./dataplane/hooks.ts";
 export { isNodeAddress } from "./dataplane/node-address.ts";
 export { containerMtu } from "./dataplane/node-endpoints.ts";

@@ -10,6 +10,7 @@ import {
   familiesToDraw,
   type NetworkSpec,
   type PoolAuthority,
+  withClosedDefaults,
 } from "../../ipam/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
 import type { PoolSources } from "./addresses/free-pools.ts";
@@ -27,6 +28,7 @@ export function fabricBackend(
   reports: Pick<NodeReports, "share">,
   questions: PoolSources["questions"],
   routed: () => readonly Cidr[] = () => [],
+  level: { readonly isRaised: boolean } = { isRaised: false },
 ): FabricBackend {
   const drawPools: FabricBackend["drawPools"] = async (network, families, avoided) =>
     (await import("./addresses/free-pools.ts")).drawFreePools(
@@ -66,6 +68,7 @@ export function fabricBackend(
   };
   return {
     networks: () => pools.networks(),
+    withDefaults: (network) => (level.isRaised ? withClosedDefaults(network) : network),
     drawPools,
     assertSuitsSwarms,
     async createNetwork(spec) {

@@ -93,7 +93,8 @@ export const gapPart = agentPart({
         if (
           !isForPorts &&
           state.networks.some(
-            ({ policy, separate, deny }) => separate || (hasEndpoints && (policy !== "open" || deny)),
+            ({ policy, separate, deny, denyExceptDns }) =>
+              separate || (hasEndpoints && (policy !== "open" || deny || denyExceptDns)),
           )
         )
           use((opened) => opened.repaired("isolation"));

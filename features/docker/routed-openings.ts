@@ -32,7 +32,7 @@ export interface OpeningFacts {
 export function routedOpenings(facts: OpeningFacts): RoutedOpening[] {
   const following = new Map(
     facts.networks.flatMap(({ name, pools, routedClients }) =>
-      routedClients === "auto" ? [[name, pools]] : [],
+      routedClients === undefined || routedClients === "closed" ? [] : [[name, pools]],
     ),
   );
   const publishing = facts.endpoints.filter(({ ports }) => ports.length > 0);

@@ -16,8 +16,8 @@ export function byFloor({ applied, view, kernel }: FloorSources): AsyncPolicyJud
   return async ({ side, from, to, port }) => {
     const state = applied();
     const own = state?.networks.find(({ name }) => name === from.network?.name);
-    if (side !== "sender" || from.kind !== "container" || !state || !(own?.deny || own?.tenant))
-      return undefined;
+    if (side !== "sender" || from.kind !== "container" || !state || !own) return undefined;
+    if (!own.deny && !own.denyExceptDns && !own.tenant) return undefined;
     const hostAddresses = new Set((await kernel.addresses()).map(({ ip }) => ip));
     const published = publishedAt(state, hostAddresses, to.ip, port);
     const opening = {

@@ -11,7 +11,8 @@ export interface PolicyParty {
   readonly kind: "container" | "node" | "outside";
   readonly ip: Ip;
   readonly node?: string;
-  readonly network?: Pick<FabricNetwork, "name" | "policy" | "separate"> & {
+  readonly network?: Pick<FabricNetwork, "name" | "policy"> & {
+    readonly separate?: boolean;
     readonly backend?: string;
     readonly labels?: Labels;
   };

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { tenantLabel } from "../../base/tenancy/index.ts";
+import { withClosedDefaults } from "./closed-defaults.ts";
 import { deniedRanges } from "./denied-ranges.ts";
 import { changeNetwork, defineNetwork, type NetworkSpec } from "./network.ts";
 
@@ -15,18 +16,28 @@ test("changeNetwork() adds denied ranges and takes them back, and leaves no empt
   expect(changeNetwork(denying, { removeDeny: denying.deny ?? [] })).toStrictEqual(define({}));
 });
 
-test("only a tenant's network denies the metadata addresses, until the operator allows them", () => {
-  const network = define({ labels: { [tenantLabel]: "lab" } });
+test.each([
+  ["deny", { labels: { [tenantLabel]: "lab" } }],
+  ["denyExceptDns", {}],
+] as const)("a network has the metadata addresses in %s, until the operator allows them", (field, spec) => {
+  const network = define(spec);
   const allowed = changeNetwork(network, { allowMetadata: true });
   const closed = changeNetwork(allowed, { allowMetadata: false });
-  const all = [define({}), network, allowed, closed];
-  expect(all.map((each) => deniedRanges(each, standIn))).toEqual([[], standIn, [], standIn]);
+  const none = { deny: [], denyExceptDns: [] };
+  const denied = { ...none, [field]: standIn };
+  const all = [network, allowed, closed].map(withClosedDefaults);
+  expect(all.map((each) => deniedRanges(each, standIn))).toEqual([denied, none, denied]);
+});
+
+test("until the upgrade is finished, only a tenant's network denies the metadata addresses", () => {
+  const all = [define({}), define({ labels: { [tenantLabel]: "lab" } })];
+  expect(all.map((each) => Object.values(deniedRanges(each, standIn)).flat())).toEqual([[], standIn]);
 });
 
 test.each<[Partial<NetworkSpec>, string]>([
   [{ deny: ["campus"] }, "campus"],
   [{ deny: Array.from({ length: 65 }, (_, i) => `192.168.${i}.0/24`) }, "at most 64 ranges"],
-  [{ allowMetadata: true }, "omit --allow-metadata"],
+  [{ separate: false, labels: { [tenantLabel]: "lab" } }, "always separate"],
   [{ policy: "shared", labels: { [tenantLabel]: "lab" } }, "cannot be shared"],
 ])("defineNetwork() refuses a wrong denial (%#)", (spec, cause) => {
   expect(() => define(spec)).toThrow(cause);

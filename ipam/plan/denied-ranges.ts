@@ -1,6 +1,6 @@
 /**
  * The outside ranges that the containers of a network never reach. The record holds only the operator's own ranges, so a later
- * release can extend the list of metadata services for existing tenants.
+ * release can extend the list of metadata services for existing networks.
  */
 import { type Cidr, parseCidr } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
@@ -27,7 +27,7 @@ export const metadataRanges: readonly Cidr[] = [
 export interface DenialFields {
   /** Sorted, and never empty. */
   readonly deny?: readonly Cidr[];
-  /** The containers of this tenant's network may reach the metadata services. */
+  /** The containers may reach the metadata services. */
   readonly allowMetadata?: true;
 }
 
@@ -38,19 +38,27 @@ export interface DenialChanges {
   readonly allowMetadata?: boolean;
 }
 
-type Network = DenialFields & OwnedNetwork;
+type Network = DenialFields & OwnedNetwork & { readonly closedByDefault?: true };
 
 export function deniesMetadata(network: Network): boolean {
-  return tenantOfNetwork(network) !== undefined && !network.allowMetadata;
+  return !network.allowMetadata && (network.closedByDefault || tenantOfNetwork(network) !== undefined);
 }
 
-export function deniedRanges(network: Network, metadata = metadataRanges): readonly Cidr[] {
-  return [...(network.deny ?? []), ...(deniesMetadata(network) ? metadata : [])];
+/**
+ * Google, Azure and Oracle serve DNS at the address of their metadata. The operator's containers keep that resolver, which
+ * Docker and CoreDNS take from the host.
+ */
+export function deniedRanges(network: Network, metadata = metadataRanges) {
+  const own = network.deny ?? [];
+  const closed = deniesMetadata(network) ? metadata : [];
+  return tenantOfNetwork(network) === undefined
+    ? { deny: own, denyExceptDns: closed }
+    : { deny: [...own, ...closed], denyExceptDns: [] };
 }
 
 /** Returns the fields after the changes. Removing an absent range changes nothing, so a request can be repeated. */
 export function changeDenial(
-  network: Network,
+  network: DenialFields,
   changes: DenialChanges,
   fail: (why: string, cause?: unknown) => Error,
 ): DenialFields {
@@ -69,8 +77,6 @@ export function changeDenial(
   const deny = [...new Set([...kept, ...added])].toSorted();
   if (deny.length > deniedRangesMax)
     throw fail(`a network denies at most ${deniedRangesMax} ranges; combine them into wider ones`);
-  if (changes.allowMetadata && tenantOfNetwork(network) === undefined)
-    throw fail("only the network of a tenant denies the metadata addresses; omit --allow-metadata");
   const allowMetadata = changes.allowMetadata ?? network.allowMetadata;
   return { ...(deny.length > 0 && { deny }), ...(allowMetadata && { allowMetadata }) };
 }

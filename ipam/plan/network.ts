@@ -57,8 +57,10 @@ export interface NetworkRecord extends RoutedClientFields, DenialFields {
   readonly mtu?: number;
   readonly masquerade: boolean;
   readonly policy: Isolation;
-  /** Its containers and those on the hosts' own bridges do not reach each other. */
-  readonly separate?: true;
+  /** Its containers and those on the hosts' own bridges do not reach each other. Stored only if the operator has chosen. */
+  readonly separate?: boolean;
+  /** Never stored: see closed-defaults.ts. */
+  readonly closedByDefault?: true;
   /** Each agent keeps a Docker network of the same name for it. */
   readonly docker?: true;
   /** Each Swarm whose nodes run agents has a network of the same name for it, in place of those Docker networks. */
@@ -134,7 +136,8 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 /** A change of a network. */
 export interface NetworkChanges extends DenialChanges {
   readonly labels?: LabelChanges;
-  readonly separate?: boolean;
+  /** `null` returns to the default. */
+  readonly separate?: boolean | null;
   readonly docker?: boolean;
   readonly swarm?: boolean;
   readonly routedClients?: RoutedClients | null;
@@ -169,11 +172,11 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     ...(spec.mtu === undefined ? {} : { mtu: spec.mtu }),
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
-    ...((spec.separate || tenant !== undefined) && { separate: true }),
+    ...separation(spec.separate, tenant, fail),
     ...(spec.docker && { docker: true }),
     ...(spec.swarm && { swarm: true }),
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
-    ...changeDenial({ labels: spec.labels ?? {} }, spec, fail),
+    ...changeDenial({}, spec, fail),
     ...(spec.advertise && { advertise: spec.advertise }),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     generation: firstGeneration,
@@ -209,7 +212,6 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     allowMetadata: __,
     ...kept
   } = withRoutedClients(network, changes.routedClients);
-  const separate = changes.separate ?? wasSeparate;
   const docker = changes.docker ?? wasInDocker;
   if (docker) assertSuitsDocker(network.name, fail);
   const swarm = changes.swarm ?? wasInSwarm;
@@ -223,17 +225,21 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     throw fail(
       `with --routed-clients auto, its label ${tenantLabel} would give it to a tenant; remove the label first`,
     );
-  if (tenant !== undefined && changes.separate === false)
-    throw fail("the network of a tenant is always separate; omit --no-separate");
   return {
     ...kept,
     pools,
-    ...(separate && { separate }),
+    ...separation(changes.separate === undefined ? wasSeparate : changes.separate, tenant, fail),
     ...(docker && { docker }),
     ...(swarm && { swarm }),
     ...changeDenial(network, changes, fail),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
+}
+
+function separation(chosen: boolean | null | undefined, tenant: string | undefined, fail: Fail) {
+  if (tenant === undefined) return typeof chosen === "boolean" && { separate: chosen };
+  if (chosen === false) throw fail("the network of a tenant is always separate; omit --no-separate");
+  return { separate: true };
 }
 
 function assertSuitsDocker(name: string, fail: Fail): void {

@@ -7,8 +7,8 @@
 import { firstGeneration } from "../../base/tenancy/index.ts";
 
 /**
- * - `auto`: closed on the nodes whose Docker Engine closes its own bridges, unless BGP announces the network.
- * - `closed`: closed on all nodes.
+ * - `auto`: closed, unless BGP announces the network or an option of Docker opens it.
+ * - `closed`: closed in any case.
  * - `firewall`: only the hosts' firewalls decide.
  */
 export const routedClientSettings = ["auto", "closed", "firewall"] as const;
@@ -18,14 +18,16 @@ export interface RoutedClientFields {
   readonly routedClients?: Exclude<RoutedClients, "auto">;
   /** Increases with each change. A recovery keeps the copy with the highest. */
   readonly generation?: number;
+  readonly closedByDefault?: true;
 }
 
-/** `unset` is a network of an earlier release, for which the operator has not chosen yet. It acts like `firewall`. */
+/** `unset` is a network of an earlier release, for which the operator has not chosen. It acts like `firewall` until the upgrade is finished. */
 export function routedClientsOf({
   routedClients,
   generation = 0,
+  closedByDefault,
 }: RoutedClientFields): RoutedClients | "unset" {
-  return routedClients ?? (generation >= firstGeneration ? "auto" : "unset");
+  return routedClients ?? (closedByDefault || generation >= firstGeneration ? "auto" : "unset");
 }
 
 /** `null` takes back `closed` or `firewall`, so that the network has its previous setting again. */

@@ -47,6 +47,11 @@ export function isSourceEncrypted({ fabric }: FabricSelf, networks: readonly Fab
   return encryptedPools(networks).some((pool) => fabric?.some((ip) => cidrContains(pool, ip)));
 }
 
+/** Whether BGP peers learn the network's blocks. */
+export function isAdvertised(network: { readonly backend: string; readonly advertise?: true }): boolean {
+  return network.advertise === true || backendOf(network)?.usesBgp === true;
+}
+
 export function hasSegment(network: { readonly backend: string }): boolean {
   return backendOf(network)?.bridgeName !== undefined;
 }

@@ -3,7 +3,7 @@ import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
-import { neverDenied } from "../nft/denied.ts";
+import { dnsPort, neverDenied } from "../nft/denied.ts";
 import type { FloorInput } from "../nft/tenant-floor.ts";
 import { isWithin } from "./stale-flow.ts";
 
@@ -29,8 +29,11 @@ export function floorRefusal(
   facts: FloorFacts,
 ): FloorRefusal | undefined {
   const { networks, serviceRanges = [], publicRanges = [], floor, hostAddresses } = facts;
+  const { deny = [], denyExceptDns = [] } = from;
+  const isDns = port === dnsPort && (protocol === "udp" || protocol === "tcp");
+  const denied = isDns ? deny : [...deny, ...denyExceptDns];
   for (const address of [destination, dialled ?? destination]) {
-    const range = from.deny?.find((each) => cidrContains(each, address));
+    const range = denied.find((each) => cidrContains(each, address));
     if (range && !isWithin(neverDenied(facts), address)) return { kind: "denied", range };
   }
   if (from.tenant === undefined) return undefined;

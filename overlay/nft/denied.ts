@@ -4,7 +4,7 @@
  * A range counts for the address that the container has dialled, and for the one to which the node translates it. So neither
  * a service address nor a proxy on the host leads around it. It never covers pools, service addresses and the gateways.
  *
- * Cost: networks with the same ranges share a chain and a set, so tenants with the defaults cost one element per pool.
+ * Cost: networks with the same ranges share a chain and a set, so a network with the defaults costs one element per pool.
  * All objects are absent while no network denies a range.
  */
 import { hash } from "node:crypto";
@@ -20,6 +20,7 @@ import {
   jumpMap,
   match,
   type NftObject,
+  pass,
   plainChain,
   protocols,
   rule,
@@ -28,6 +29,7 @@ import {
 type DenialInput = Pick<NodeDesired, "networks" | "serviceRanges">;
 
 export const deniedChain = "denied";
+export const dnsPort = 53;
 /** Neighbour discovery needs these (RFC 4861). */
 const linkRanges = ["fe80::/10", "ff02::/16"].map((text) => parseCidr(text));
 
@@ -38,29 +40,34 @@ export function neverDenied({ networks, serviceRanges = [] }: DenialInput): read
 
 /** Returns the chain for packets of containers that open a connection, with its sets. */
 export function deniedChains(input: DenialInput): NftObject[] {
-  const denying = input.networks.filter(({ deny = [] }) => deny.length > 0);
+  const denying = input.networks.filter(({ deny, denyExceptDns }) => deny || denyExceptDns);
   if (denying.length === 0) return [];
-  const groups = [...Map.groupBy(denying, ({ deny }) => String(deny))];
+  const groups = [...Map.groupBy(denying, ({ deny, denyExceptDns }) => `${deny} ${denyExceptDns}`)];
   const ofFamilies = protocols.flatMap(([family, ip]) => {
     const exempt = `never_denied${family}`;
     const targets = groups.map(([text, networks]) => ({
       name: `denied${family}_${hash("sha256", text).slice(0, 12)}`,
-      ranges: networks[0]?.deny ?? [],
+      deny: networks[0]?.deny,
+      denyExceptDns: networks[0]?.denyExceptDns,
       pools: networks.flatMap(({ pools }) => pools).filter((pool) => cidrFamily(pool) === family),
     }));
+    const refusals = (name: string, set: string, ranges: readonly Cidr[]) => [
+      addressSet(set, family, ranges),
+      ...[field(ip, "daddr"), dialled(ip)].map((address) =>
+        rule(name, match("==", address, `@${set}`), match("!=", address, `@${exempt}`), ...refuse("denied")),
+      ),
+    ];
     return [
       addressSet(exempt, family, neverDenied(input)),
-      ...targets.flatMap(({ name, ranges }) => [
-        addressSet(name, family, ranges),
+      ...targets.flatMap(({ name, deny, denyExceptDns }) => [
         plainChain(name),
-        ...[field(ip, "daddr"), dialled(ip)].map((address) =>
-          rule(
-            name,
-            match("==", address, `@${name}`),
-            match("!=", address, `@${exempt}`),
-            ...refuse("denied"),
-          ),
-        ),
+        ...(deny ? refusals(name, name, deny) : []),
+        ...(denyExceptDns
+          ? [
+              ...["udp", "tcp"].map((each) => rule(name, match("==", field(each, "dport"), dnsPort), pass)),
+              ...refusals(name, `${name}_but_dns`, denyExceptDns),
+            ]
+          : []),
       ]),
       jumpMap(
         `denying${family}`,

@@ -9,7 +9,7 @@
  * Cost: none for established flows and for containers of this node. The rules are absent while no network is closed.
  * Source: https://docs.docker.com/engine/network/port-publishing/#direct-routing
  */
-import { type Cidr, cidrFamily, type Family } from "../../base/addr/index.ts";
+import { type Cidr, cidrContainsCidr, cidrFamily, type Family } from "../../base/addr/index.ts";
 import type { FabricNetwork, NodeDesired, RoutedOpening } from "../desired.ts";
 import { closedMark, hostPrefix } from "../entry/ownership.ts";
 import { publishedPorts } from "./isolation.ts";
@@ -48,10 +48,11 @@ export function closureOf(
   docker: { readonly closesBridges: boolean; readonly filtered: readonly Family[] },
 ): Closure | undefined {
   const isClosed = ({ routedClients }: FabricNetwork) =>
-    routedClients === "closed" || (routedClients === "auto" && docker.closesBridges);
+    routedClients === "beside-docker" ? docker.closesBridges : routedClients !== undefined;
   const pools = networks.filter(isClosed).flatMap((network) => network.pools);
   if (pools.length === 0) return undefined;
-  return { pools, openings: docker.closesBridges ? routedOpenings : [], filtered: docker.filtered };
+  const openings = routedOpenings.filter(({ to }) => pools.some((pool) => cidrContainsCidr(pool, to)));
+  return { pools, openings, filtered: docker.filtered };
 }
 
 /** Rules for forwarded packets that open a connection, with their sets. They need the sets `nodes…` of outside-clients.ts. */

@@ -142,10 +142,6 @@ export class NodePass {
     return this.#packetTable.recordingProblem ?? this.#frameTable.recordingProblem;
   }
 
-  get dockerClosesBridges(): boolean {
-    return this.#docker.closesBridges;
-  }
-
   /** True if the next pass for this desired state needs no dump. */
   isLight(desired: NodeDesired | undefined): boolean {
     return this.#tables !== undefined && this.#tables.desired === desired && this.#hasSameEndpoints;

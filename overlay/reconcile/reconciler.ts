@@ -186,11 +186,6 @@ export class Reconciler {
     return this.#pass.recordingProblem;
   }
 
-  /** True once this host's Docker has closed its own bridges to routed clients. */
-  get dockerClosesBridges(): boolean {
-    return this.#pass.dockerClosesBridges;
-  }
-
   /** Starts to follow the kernel's notifications. */
   start(): void {
     if (this.#running) return;

@@ -35,7 +35,7 @@ export interface NetworkView extends OwnedNetwork {
   readonly pools: readonly { readonly cidr: Cidr; readonly gateway?: Ip }[];
   readonly mtu?: number;
   readonly policy?: Isolation;
-  readonly separate?: true;
+  readonly separate?: boolean;
 }
 
 export interface NetworkDirectory {

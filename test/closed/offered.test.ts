@@ -53,6 +53,8 @@ test.each([
     "--pool",
     `10.6${n}.0.0/16`,
     `fd6${n}::/64`,
+    "--routed-clients",
+    "firewall",
   );
   const near = await attach(h1, name);
   const far = await attach(h2, name);

@@ -134,13 +134,7 @@ test.each([
   const service = await cluster.serviceAddress(h1.host, `inner-${name}`);
   for (const from of [members[2], h3.host, h1.host]) await reaches(from, [...guarded, service]);
   for (const { client } of [h1, h2, h3]) await reaches(client, [publicAddress]);
-  // Without Docker, a node is as open as its firewall.
-  await reaches(h3.client, members[2].ips);
-  expect(
-    (
-      await Promise.all([openWays([h1, h2, h3], guarded), openWays([h1, h2], [service, ...members[2].ips])])
-    ).flat(),
-  ).toEqual([]);
+  expect(await openWays([h1, h2, h3], [...guarded, ...members[2].ips, service])).toEqual([]);
 
   await setRoutedClients(name, "closed");
   expect(await openWays([h1, h2, h3], [...members[2].ips, service])).toEqual([]);
@@ -204,8 +198,10 @@ test.each([
   },
 );
 
-test("a container on Docker's own bridge still counts as its node", () => {
+test("with --no-separate, a container on Docker's own bridge counts as its node", async () => {
   const calls = [on1[0], on2[0]].map((ip) => `/bin/busybox nc -w 5 ${ip} 80 -e /bin/true`).join(" && ");
+  heddle("network", "update", "demo", "--no-separate");
+  await allApplied(h1.host);
   for (const engine of engines.values()) engine.docker("run", "--rm", image, "sh", "-c", calls);
 });
 

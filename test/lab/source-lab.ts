@@ -77,6 +77,8 @@ export class SourceLab {
   network(backend: BackendName, kind: "open" | "internal" | "bare" = "open"): Promise<LabNetwork> {
     const name = `${kind}-${backend}`;
     const options = ["--backend", backend, "--policy", kind === "internal" ? kind : "open"];
+    // The walk sees only the source rules if no later rule refuses the machine beside the nodes.
+    options.push("--routed-clients", "firewall");
     if (kind === "bare") options.push("--no-masquerade");
     const network = this.#networks.get(name) ?? this.#create(name, options, kind !== "internal");
     this.#networks.set(name, network);

@@ -201,6 +201,8 @@ test("a separate network and Docker's bridges reach only each other's published 
     [...direct, ...published].filter(([from = "", to]) =>
       inside(from, `busybox timeout 1 wget -qO- ${to}`).stdout.includes("ok"),
     );
+  await expect.poll(reached, polling).toEqual(published);
+  fabric.ask(h1, "network", "update", "front", "--no-separate");
   await expect.poll(reached, polling).toEqual([...direct, ...published]);
   second.docker("exec", "-d", "far", "/bin/sh", "-c", "busybox nc -l -p 81 -e /bin/cat");
   const talk = `while echo; do sleep 0.2; done | busybox nc ${far} 81 > /heard; touch /ended`;

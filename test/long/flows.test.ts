@@ -35,6 +35,9 @@ beforeAll(async () => {
     "--backend",
     "bridge",
   );
+  for (const name of ["demo", "lan"])
+    cluster.fabric.ask(h1, "network", "update", name, "--routed-clients", "firewall");
+  await cluster.settled();
 });
 afterAll(() => cluster?.dispose());
 

@@ -121,8 +121,6 @@ export const nodeProblems = {
   "docker-containers-waiting": {},
   /** Containers lose names or traffic that they would have on one Docker host. */
   "docker-difference": {},
-  /** A network of an earlier release is open to routed clients, although Docker closes its own bridges to them. */
-  "network-open-to-routed-clients": {},
   /** A port that Heddle publishes is also that of a container on one of Docker's bridges, or of a program of the host. */
   "port-published-twice": {},
   /** Containers in Heddle's networks use another resolver. */

@@ -177,7 +177,7 @@ export class Dataplane {
     const { fabric, registrations } = options;
     this.#options = options;
     this.#position = position;
-    this.networks = options.source;
+    this.networks = { network: (name) => position.view.networks.get(name) };
     this.tenants = members.tenants;
     this.ipam = members.ipam;
     this.endpoints = members.endpoints;

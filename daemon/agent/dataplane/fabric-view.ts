@@ -20,11 +20,12 @@ import {
   type NetworkRecord,
   routedClientsOf,
   type StaticClaim,
+  withClosedDefaults,
 } from "../../../ipam/index.ts";
 import {
-  backendOf,
   type FabricNetwork,
   type FabricSelf,
+  isAdvertised,
   type NodeDesired,
   type RemoteNode,
   type RemotePrefix,
@@ -36,9 +37,13 @@ import {
   type NodeRecord,
   nodesPrefix,
 } from "../../../registry/index.ts";
+import { levelKey, levels } from "../../../store/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
 
 export interface FabricView {
+  /** The fabric has the level of this release: it is new, or its upgrade is finished. */
+  readonly isRaised: boolean;
+  /** With the defaults of that level. */
   readonly networks: ReadonlyMap<string, NetworkRecord>;
   /** Pools of all networks. */
   readonly pools: readonly Cidr[];
@@ -56,6 +61,7 @@ export interface FabricView {
 }
 
 export const emptyFabricView: FabricView = {
+  isRaised: false,
   networks: new Map(),
   pools: [],
   prefixes: new Map(),
@@ -103,6 +109,9 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const nodes = new Map<string, NodeRecord>();
   const peers: BgpPeer[] = [];
   const tenants = new Map<string, TenantRecord>();
+  const isRaised = Number(items.get(levelKey)) >= levels.own;
+  const add = (network: NetworkRecord) =>
+    networks.set(network.name, isRaised ? withClosedDefaults(network) : network);
   let damaged = 0;
   const hold = (node: string, network: string, cidr: Cidr) => {
     const nodePrefixes = prefixes.get(node);
@@ -110,9 +119,9 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     else prefixes.set(node, [{ network, cidr }]);
   };
   for (const [key, record] of items) {
+    if (key === levelKey) continue;
     if (typeof record !== "object" || record === null) damaged++;
-    else if (key.startsWith("ipam/networks/"))
-      networks.set((record as NetworkRecord).name, record as NetworkRecord);
+    else if (key.startsWith("ipam/networks/")) add(record as NetworkRecord);
     else if (key.startsWith("ipam/blocks/"))
       hold((record as BlockClaim).node, (record as BlockClaim).network, (record as BlockClaim).cidr);
     else if (key.startsWith("ipam/statics/"))
@@ -129,6 +138,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const tenancy = new Tenancy(tenants, networks.values());
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
   return {
+    isRaised,
     networks,
     pools,
     prefixes,
@@ -156,9 +166,14 @@ export function mustChangeMac({ nodes }: FabricView, self: Pick<FabricSelf, "nam
   return false;
 }
 
-/** False for a network that BGP opens to routed clients, and for one that is closed to them anyway. */
-export function followsDocker(network: NetworkRecord): boolean {
-  return !network.advertise && !backendOf(network)?.usesBgp && network.policy !== "internal";
+function closureOf(network: NetworkRecord): FabricNetwork["routedClients"] {
+  const setting = routedClientsOf(network);
+  if (setting === "closed") return setting;
+  // The source rules close an internal network anyway.
+  if (setting !== "auto" || isAdvertised(network) || network.policy === "internal") return undefined;
+  // No option of Docker opens a tenant's network, because a routed client may be a tenant of a linked datacenter.
+  if (tenantOfNetwork(network) !== undefined) return "closed";
+  return network.closedByDefault ? "auto" : "beside-docker";
 }
 
 /** Returns the desired kernel state of this node; endpoints come from the node itself. */
@@ -170,9 +185,8 @@ export function desiredOf(
   const networks = [...view.networks.values()].map((network): FabricNetwork => {
     const { name, pools, backend, masquerade, policy, separate } = network;
     const tenant = tenantOfNetwork(network);
-    const deny = deniedRanges(network);
-    const setting = routedClientsOf(network);
-    const closes = setting === "closed" || (setting === "auto" && followsDocker(network));
+    const { deny, denyExceptDns } = deniedRanges(network);
+    const routedClients = closureOf(network);
     return {
       name,
       pools: pools.map(({ cidr }) => cidr),
@@ -180,10 +194,10 @@ export function desiredOf(
       masquerade,
       policy,
       ...(separate && { separate }),
-      // A routed client may be a tenant of a linked datacenter.
-      ...(closes && { routedClients: tenant === undefined ? setting : "closed" }),
+      ...(routedClients && { routedClients }),
       ...(tenant !== undefined && { tenant }),
       ...(deny.length > 0 && { deny }),
+      ...(denyExceptDns.length > 0 && { denyExceptDns }),
     };
   });
   const remotes: RemoteNode[] = [];

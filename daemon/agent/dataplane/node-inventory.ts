@@ -1,6 +1,12 @@
 /** The report of a node's claims, from which servers rebuild a lost address plan. */
 import type { ViewHandle } from "../../../control/index.ts";
-import { encodeInventory, type NodeIpam, nodesAfter } from "../../../ipam/index.ts";
+import {
+  encodeInventory,
+  ipamKeys,
+  type NetworkRecord,
+  type NodeIpam,
+  nodesAfter,
+} from "../../../ipam/index.ts";
 import { publicAddressPrefix } from "../../../registry/index.ts";
 import type { NodeLeaseHolder } from "../node/node-lease-holder.ts";
 import type { FabricView } from "./fabric-view.ts";
@@ -25,7 +31,8 @@ export function nodeInventory(
     used: ipam
       .leases()
       .map(({ network, ip, owner, allocatedAtMs }) => ({ network, ip, owner, allocatedAtMs })),
-    networks: [...networks.values()],
+    // The records go back into the store, so they must not have the defaults of the view.
+    networks: [...networks.keys()].map((name) => items.get(ipamKeys.network(name)) as NetworkRecord),
     peers: nodesAfter(node, [...others, ...prefixes.keys()]),
     ...(records.length > 0 && { publicAddresses: { revision, records } }),
   });

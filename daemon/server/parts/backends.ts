@@ -1,4 +1,5 @@
 /** The parts behind the server's API: the certificate authority, the federation, and the backends of all routes. */
+
 import {
   type AddressBackend,
   everybody,
@@ -27,6 +28,7 @@ import { recoveryBackend } from "../recovery.ts";
 import { restoredLately } from "../restored-lately.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
+import { levelPart } from "./level.ts";
 import { questionsPart } from "./questions.ts";
 import { settingsPart } from "./settings.ts";
 import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
@@ -91,6 +93,7 @@ export const backendsPart = serverPart({
     reports: nodeReportsPart,
     questions: questionsPart,
     settings: settingsPart,
+    level: levelPart,
   },
   async open(
     { options, clock, log, teardown, parts },
@@ -103,6 +106,7 @@ export const backendsPart = serverPart({
       reports,
       questions,
       settings,
+      level,
     },
   ) {
     const { registry, writer } = catalog;
@@ -110,8 +114,16 @@ export const backendsPart = serverPart({
     const acl = serverAcl(store, registry, clock, settings.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
-    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports, questions, () =>
-      parts.hooks.flatMap((hooks) => hooks.routedRanges?.() ?? []),
+    const routed = () => parts.hooks.flatMap((hooks) => hooks.routedRanges?.() ?? []);
+    const fabric = fabricBackend(
+      pools,
+      registry,
+      writer,
+      authority.issuer,
+      reports,
+      questions,
+      routed,
+      level,
     );
     const authorities = authorityBackend(authority.issuer);
     const loadAddresses = async () =>

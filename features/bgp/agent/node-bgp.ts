@@ -31,12 +31,13 @@ import {
 } from "../../../bgp/index.ts";
 import { type FabricView, ServerAddresses } from "../../../daemon/agent/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
-import { type BlockClaim, ipamKeys, type NetworkRecord, type StaticClaim } from "../../../ipam/index.ts";
+import { type BlockClaim, ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import {
   type AnnouncedPrefix,
   announcedTable,
   backendOf,
+  isAdvertised,
   kernelHasIpv6,
   routeProtocol,
 } from "../../../overlay/index.ts";
@@ -233,10 +234,6 @@ function announcedBy(
       add(record as StaticClaim, hostCidr((record as StaticClaim).ip));
   }
   return found;
-}
-
-function isAdvertised(network: NetworkRecord): boolean {
-  return network.advertise === true || backendOf(network)?.usesBgp === true;
 }
 
 /** An IPv4 address of the node; on a node without one, a stable number in its place (RFC 6286). */

@@ -78,7 +78,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     put(spec, before) {
       if (!before) return fabric.createNetwork(spec);
       const removed = Object.fromEntries(Object.keys(before.labels ?? {}).map((label) => [label, null]));
-      const { name, labels, pools, separate = false, routedClients = null } = spec;
+      const { name, labels, pools, separate = null, routedClients = null } = spec;
       return fabric.updateNetwork(name, {
         labels: { ...removed, ...labels },
         pools,

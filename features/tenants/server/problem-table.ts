@@ -202,7 +202,6 @@ export const tenantSights: Readonly<Record<ProblemCode, TenantSight>> = {
     "if one has a published port, try another number; if the network is full, stop other containers; otherwise ask the operator",
   ),
   "docker-difference": own,
-  "network-open-to-routed-clients": nothing,
   "port-published-twice": named(
     (names) => `something else on the host also has a published port, and may get its connections (${names})`,
     "publish another port",

@@ -77,7 +77,8 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   if (backend === "wireguard") options.push("--encrypt");
   else if (backend !== (policy === "internal" ? "vxlan" : "auto")) options.push("--backend", backend);
   if (policy !== "isolated") options.push("--policy", policy);
-  if (separate) options.push("--separate");
+  if (separate === false) options.push("--no-separate");
+  else if (separate && !network.closedByDefault) options.push("--separate");
   if (network.docker) options.push("--docker");
   if (network.swarm) options.push("--swarm");
   if (network.routedClients) options.push("--routed-clients", network.routedClients);

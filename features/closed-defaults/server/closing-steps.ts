@@ -1,0 +1,66 @@
+/** Describes what the closed defaults will refuse, with the flows that the nodes have seen and the commands that keep them. */
+import { count, parseJson, shellWord, someOf } from "../../../base/text/index.ts";
+import type { Reply } from "../../../daemon/server/index.ts";
+import type { NetworkRecord } from "../../../ipam/index.ts";
+import { closingAnswer, closingQuestion, closingWays, type Way } from "../closing-flows.ts";
+
+interface Words {
+  readonly closes: string;
+  readonly option: string;
+  readonly field: string;
+}
+
+const ways: Readonly<Record<Way, Words>> = {
+  bridges: {
+    closes: "containers on the hosts' own bridges, such as Docker's",
+    option: "--no-separate",
+    field: "separate: false",
+  },
+  routed: {
+    closes: "machines that have a route to containers or service addresses",
+    option: "--routed-clients firewall",
+    field: "routedClients: firewall",
+  },
+  metadata: {
+    closes: "the metadata services of clouds",
+    option: "--allow-metadata",
+    field: "allowMetadata: true",
+  },
+};
+
+/** Flows that are listed for one way of one network. */
+const flowsShownMax = 10;
+
+export async function closingSteps(
+  networks: readonly NetworkRecord[],
+  ask: (json: string) => Promise<ReadonlyMap<string, Reply>>,
+): Promise<string[]> {
+  if (networks.every((network) => closingWays(network).length === 0)) return [];
+  const answers = [...(await ask(JSON.stringify(closingQuestion)))].map(([node, reply]) => ({
+    node,
+    flows: "json" in reply ? closingAnswer.safeParse(parseJson(reply.json)).data : undefined,
+  }));
+  const seen = answers.flatMap(({ node, flows = [] }) => flows.map((flow) => ({ ...flow, node })));
+  const silent = answers.flatMap(({ node, flows }) => (flows ? [] : node));
+
+  return Object.entries(ways).flatMap(([way, { closes, option, field }]) => {
+    const names = networks.filter((each) => closingWays(each).includes(way as Way)).map(({ name }) => name);
+    if (names.length === 0) return [];
+    const command = (name: string) => `heddle network update ${name} ${option}`;
+    const inUse = names.flatMap((name) => {
+      const flows = seen.filter((flow) => flow.way === way && flow.network === name);
+      const lines = flows.map(({ from, to, port, node }) => `  ${from} to ${to} (${port}) on ${node}`);
+      if (lines.length === 0) return [];
+      return [
+        `In use in ${name}; to keep it, first run \`${command(shellWord(name))}\`:`,
+        ...lines.slice(0, flowsShownMax),
+      ];
+    });
+    return [
+      `Close ${count(names.length, "network")} to ${closes}: ${someOf(names)}.`,
+      `\`${command("NAME")}\` keeps a network open; in a declaration, write \`${field}\`.`,
+      ...(inUse.length > 0 ? inUse : ["No such connection is open, or has ended in the last two minutes."]),
+      ...(silent.length > 0 ? [`These nodes did not report their connections: ${someOf(silent)}.`] : []),
+    ].join("\n");
+  });
+}

@@ -45,11 +45,15 @@ export async function followConsul<T extends ProcessFlags>(
     for (const [key, value] of Object.entries(followed(flags))) {
       const option = optionOf(key);
       if (option && value !== undefined && givenIn(flags)(key) === undefined)
-        all[option.attributeName()] = option.isBoolean() ? true : value;
+        all[option.attributeName()] = option.isBoolean() ? true : option.variadic ? [value].flat() : value;
     }
     for (const name of consul ? listeners.filter((each) => all[each] !== undefined) : []) {
-      const { ip, port } = parseHostPort(name, String(all[name]));
-      all[name] = printHostPort({ ip, port: port + spareOffset });
+      const spare = (text: unknown) => {
+        const { ip, port } = parseHostPort(name, String(text));
+        return printHostPort({ ip, port: port + spareOffset });
+      };
+      const value = all[name];
+      all[name] = Array.isArray(value) ? value.map(spare) : spare(value);
     }
     return { ...all, isBesideConsul: consul !== undefined } as unknown as T;
   };

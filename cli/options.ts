@@ -107,7 +107,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly zone: string;
   readonly plainHttp?: string;
   readonly plainHttpAgentToken?: boolean;
-  readonly dns: string;
+  readonly dns: readonly [string, ...string[]];
   readonly upstream?: readonly string[];
   readonly forward?: readonly string[];
   readonly dnsTlsCert?: string;
@@ -122,6 +122,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly fastPathHarmless?: readonly string[];
   readonly enableScripts?: boolean;
   readonly enableLocalScripts?: boolean;
+  readonly scriptUser?: string;
   readonly containerChecks?: "own" | "any";
   readonly servicesDir: string;
   /** False: no Docker Engine. */

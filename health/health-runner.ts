@@ -19,10 +19,12 @@ export interface HealthRunnerOptions {
   /** Uniform in [0, 1): distributes the first runs over their interval. */
   readonly random: () => number;
   readonly sink: StatusSink;
-  /** Scripts run as the agent's user, so every client that can register one controls the node. Default false. */
+  /** Every client that can register a script then has the rights of its user. Default false. */
   readonly enableScripts?: boolean;
   /** Allows only the scripts of checks with `isFromFile`. Default false. */
   readonly enableLocalScripts?: boolean | undefined;
+  /** A user other than root who runs the scripts. Default: that of this process. */
+  readonly scriptUser?: string | undefined;
   /** The source for aliases. Without it, aliases are refused. */
   readonly aliases?: AliasSource;
   /** The container engine of this node. Without it, checks in containers are refused. */
@@ -52,6 +54,7 @@ export class HealthRunner {
       scriptSlots: new Slots(limits.scriptsInFlightMax),
       aliases: options.aliases ?? (() => () => undefined),
       exec: options.exec,
+      scriptUser: options.scriptUser,
     };
     this.#follows = options.aliases !== undefined;
   }
@@ -135,7 +138,14 @@ export class HealthRunner {
   }
 
   /** The advice names the narrower option, because the other one gives the node to every client that may register a service. */
-  #assertMayRunProgram({ id, isFromFile }: Check): void {
+  #assertMayRunProgram({ id, isFromFile, probe }: Check): void {
+    const { scriptUser } = this.#environment;
+    if (scriptUser !== undefined && probe.kind === "exec")
+      throw new FabricError(
+        "HEALTH_SCRIPTS_DISABLED",
+        `run check "${id}": a program in a container would give the script user ${scriptUser} root's access to Docker; use a script, or set script-user to root`,
+        { details: { check: id } },
+      );
     if (this.#enableScripts || (this.#enableLocalScripts && isFromFile)) return;
     const why = this.#enableLocalScripts
       ? "script checks are disabled outside of definition files; move it to such a file"

@@ -32,6 +32,7 @@ export interface CheckEnvironment {
   readonly scriptSlots: Slots;
   readonly aliases: AliasSource;
   readonly exec: ContainerExec | undefined;
+  readonly scriptUser: string | undefined;
 }
 
 /** The state of a check that ran before a restart. */
@@ -154,7 +155,7 @@ export class RunningCheck {
 
   async #runOnce(probe: TimedProbe): Promise<void> {
     if (this.#isStopped) return;
-    const { clock, limits, exec } = this.#environment;
+    const { clock, limits, exec, scriptUser } = this.#environment;
     const startedMs = clock.monotonicMs();
     const timeoutMs = probe.timeoutMs ?? (isProgram(probe) ? scriptTimeoutMs : probeTimeoutMs);
     const running = new AbortController();
@@ -162,7 +163,7 @@ export class RunningCheck {
     const timer = clock.setTimer(Math.min(timeoutMs, timerMaxMs), () => running.abort());
     const { signal } = running;
     const { allowed } = this.check;
-    const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec, allowed });
+    const result = await runProbe(probe, { clock, limits, signal, timeoutMs, exec, scriptUser, allowed });
     timer.cancel();
     this.#lastRunMs = clock.monotonicMs() - startedMs;
     this.#running = undefined;

@@ -126,7 +126,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       return writer.fireEvent(event);
     },
     async removeNode(node) {
-      rights.assert("operator", "", "write");
+      rights.assertConsulOperator("write");
       return writer.removeNode(node);
     },
     async restoreSnapshot(records) {

@@ -40,7 +40,7 @@ export function routeBackends({
     linkedNames: () => datacenters?.linked().map(({ name }) => name) ?? [],
     targetOf: (call, query) => queryTarget(registry, datacenters, query, call.rights()),
     usage(call) {
-      call.rights().assert("operator", "", "read");
+      call.rights().assertConsulOperator("read");
       return usageOf(registry);
     },
     unfiltered(call) {

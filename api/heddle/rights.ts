@@ -24,6 +24,9 @@ const rightsShape = z
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
     rules: z.array(rule).readonly(),
+    consulOperator: access
+      .exactOptional()
+      .describe("The rule `operator` of policies from Consul, which covers only the routes that Consul has."),
     tenant: z.string().exactOptional().describe("The tenant whose token it is. Its rights add to the rules."),
     narrowed: z
       .strictObject({

@@ -102,7 +102,7 @@ export async function up(
     where: {
       HTTP: `http://${flags.http}`,
       ...furtherPlaces(flags),
-      DNS: flags.dns,
+      DNS: flags.dns.join(", "),
       CNI: join(flags.runDir, cniSocket),
       ...(flags.grpc !== undefined && { gRPC: flags.grpc }),
       store: shownStore(store, flags.dataDir, joining),
@@ -232,7 +232,7 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
     where: {
       HTTP: `http://${flags.http}`,
       ...furtherPlaces(flags),
-      DNS: flags.dns,
+      DNS: flags.dns.join(", "),
       CNI: join(flags.runDir, cniSocket),
       server: serversOf(flags).join(", "),
     },
@@ -327,6 +327,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     zone,
     enableScripts,
     ...(flags.enableLocalScripts && { enableLocalScripts: true }),
+    ...(flags.scriptUser !== undefined && { scriptUser: flags.scriptUser }),
     ...(flags.containerChecks && { containerChecks: flags.containerChecks }),
     ...(flags.fastPath !== undefined && { fastPath: flags.fastPath }),
     ...(flags.fastPathHarmless && { fastPathHarmless: flags.fastPathHarmless.map(parseRuleName) }),
@@ -355,7 +356,8 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
     ...(flags.plainHttpAgentToken && { sharesTokenByPlainHttp: true }),
     ...(flags.isBesideConsul && { isBesideConsul: true }),
-    dns: parseHostPort("--dns", flags.dns),
+    dns: parseHostPort("--dns", flags.dns[0]),
+    furtherDns: flags.dns.slice(1).map((text) => parseHostPort("--dns", text)),
     answers: {
       panicThreshold: share("--panic-threshold", flags.panicThreshold),
       subsetMax: wholeNumber("--subset", flags.subset, 0, 65_535),
@@ -370,7 +372,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
 }
 
 function firstSteps({ http, dns }: AgentFlags): string {
-  const [dnsHost = "", dnsPort = ""] = dns.split(/:(?=\d+$)/);
+  const [dnsHost = "", dnsPort = ""] = dns[0].split(/:(?=\d+$)/);
   const heddle = invocation();
   return `
 Next steps, in another terminal:

@@ -154,9 +154,9 @@ export function agentOptions(command: Command): Command {
       "give the agent's own token also to the requests that other machines send to --plain-http without one, as Consul does",
     )
     .option(
-      "--dns <host:port>",
-      "listen address for DNS queries of the host; 0.0.0.0 and [::] stand for all its addresses; containers use 169.254.1.1:53",
-      "127.0.0.1:8600",
+      "--dns <host:port...>",
+      "listen addresses for DNS queries of the host; 0.0.0.0 and [::] stand for all its addresses; containers use 169.254.1.1:53",
+      ["127.0.0.1:8600"],
     )
     .option(
       "--upstream <server...>",
@@ -228,6 +228,10 @@ export function agentOptions(command: Command): Command {
     .option(
       "--enable-scripts",
       "allow health checks that run a command, also those of API clients and container labels, which then control this host",
+    )
+    .option(
+      "--script-user <user>",
+      "name or number of the user who runs the commands of health checks (default: the owner of --services-dir, or else root)",
     )
     .addOption(
       new Option(

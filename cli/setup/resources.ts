@@ -24,21 +24,21 @@ export function listenersOf(settings: Settings): Readonly<Record<string, HostPor
   const defaults = { grpc: undefined, https: undefined, http: "127.0.0.1:8500", dns: "127.0.0.1:8600" };
   return Object.fromEntries(
     Object.entries(defaults).flatMap(([key, byDefault]) => {
-      const listener = listenerAt(settings, key, byDefault);
+      const [listener] = listenersAt(settings, key, byDefault);
       return listener ? [[key, listener]] : [];
     }),
   );
 }
 
-/** Returns the spare port while the machine moves from Consul. */
-function listenerAt(settings: Settings, key: string, byDefault?: string): HostPort | undefined {
-  const text = settings.value(key) ?? byDefault;
-  if (text === undefined) return undefined;
-  const { ip, port } = parseHostPort(key, text);
+/** Returns spare ports while the machine moves from Consul. */
+function listenersAt(settings: Settings, key: string, byDefault?: string): HostPort[] {
+  const texts = (settings.value(key) ?? byDefault)?.split(/,?\s+/) ?? [];
   const isMoving =
     settings.value("beside-consul") !== undefined &&
     !isMoveFinished(settings.value("data-dir") ?? "/var/lib/heddle");
-  return { ip, port: isMoving && key !== "grpc" ? port + spareOffset : port };
+  return texts
+    .map((text) => parseHostPort(key, text))
+    .map(({ ip, port }) => ({ ip, port: isMoving && key !== "grpc" ? port + spareOffset : port }));
 }
 
 export function portsOf(settings: Settings): readonly Resource[] {
@@ -46,7 +46,7 @@ export function portsOf(settings: Settings): readonly Resource[] {
   const port = (protocols: string, address: HostPort | undefined, purpose: string): Resource[] =>
     address ? [{ kind: "port", value: `${protocols} ${printHostPort(address)}`, purpose }] : [];
   // Not among the listeners that must be free, because its address may appear only when Heddle runs.
-  const plainHttp = listenerAt(settings, "plain-http");
+  const [plainHttp] = listenersAt(settings, "plain-http");
   const publicAddress = settings.value("public-address");
   const wireguardPort = publicAddress && (settings.value("wireguard-port") ?? publicPortOf(publicAddress));
   const wireguard: Resource = {
@@ -66,7 +66,9 @@ export function portsOf(settings: Settings): readonly Resource[] {
     ...port("TCP", https, "HTTPS API"),
     ...port("TCP", http, "HTTP API and web page"),
     ...port("TCP", plainHttp, "HTTP API without TLS, for containers and other machines"),
-    ...port("UDP, TCP", dns, "DNS for this host"),
+    ...[dns, ...listenersAt(settings, "dns").slice(1)].flatMap((each) =>
+      port("UDP, TCP", each, "DNS for this host"),
+    ),
     ...port("UDP, TCP", containerDns, "DNS for containers"),
   ];
 }

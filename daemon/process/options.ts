@@ -149,6 +149,8 @@ export interface AgentOptions extends ProcessOptions {
   /** The site moves from Consul, which still has its ports. The listeners above have spare ones. */
   readonly isBesideConsul?: boolean;
   readonly dns: HostPort;
+  /** Further addresses of the host's DNS, without TLS. */
+  readonly furtherDns?: readonly HostPort[];
   /** Resolvers for other names; default: those in /etc/resolv.conf. The list may change while the process runs. */
   readonly upstream?: readonly NameServer[];
   /** Resolvers for individual zones. */
@@ -165,6 +167,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly enableScripts: boolean;
   /** Allows the scripts of definition files only. */
   readonly enableLocalScripts?: boolean;
+  /** Default: the owner of `servicesDir`, or else root. */
+  readonly scriptUser?: string;
   /** The targets that checks from the labels of containers may have. Default: `own`. */
   readonly containerChecks?: "own" | "any";
   /** Folder with definition files of services and checks, which need not exist. */

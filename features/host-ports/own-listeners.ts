@@ -18,7 +18,7 @@ import { isProgram, portAt } from "./port-conflicts.ts";
 export interface MachineFacts {
   readonly options: Pick<
     AgentContext["options"],
-    "http" | "plainHttp" | "https" | "dns" | "dnsTls" | "runDir" | "zone"
+    "http" | "plainHttp" | "https" | "dns" | "furtherDns" | "dnsTls" | "runDir" | "zone"
   >;
   readonly self: { readonly name: string; readonly underlay: readonly Ip[] };
   /** The control addresses of the fabric's servers, as `HOST:PORT` or `unix:PATH`. */
@@ -57,7 +57,7 @@ export async function ownListeners(
 
 /** Pure. */
 export function configuredListeners({ options, self, servers, bgpPeers }: MachineFacts): OwnListener[] {
-  const { http, plainHttp, https, dns, dnsTls, zone } = options;
+  const { http, plainHttp, https, dns, furtherDns = [], dnsTls, zone } = options;
   const at = (purpose: string, { ip, port }: Pick<Listener, "ip" | "port">, hasUdp = false) =>
     (ip === anyIpv6 ? [ip, anyIpv4] : [ip]).flatMap((each) =>
       (hasUdp ? (["tcp", "udp"] as const) : (["tcp"] as const)).map(
@@ -76,7 +76,9 @@ export function configuredListeners({ options, self, servers, bgpPeers }: Machin
     ...at("Heddle's HTTP API", http),
     ...(plainHttp ? at("Heddle's HTTP API", plainHttp) : []),
     ...(https ? at("Heddle's HTTPS API", https.listen) : []),
-    ...[dns, { ip: gateway4, port: dnsPort }].flatMap((each) => at("Heddle's DNS", each, true)),
+    ...[dns, ...furtherDns, { ip: gateway4, port: dnsPort }].flatMap((each) =>
+      at("Heddle's DNS", each, true),
+    ),
     ...(dnsTls ? [dns.ip, gateway4] : []).flatMap((ip) =>
       at("Heddle's DNS over TLS", { ip, port: dnsTls?.port ?? dnsTlsPort }),
     ),

@@ -54,6 +54,8 @@ export interface ProbeContext {
   readonly allowed?: AllowedTargets | undefined;
   /** Absent on a node without a container engine. */
   readonly exec?: ContainerExec | undefined;
+  /** The name or number of the user who runs scripts. Absent: that of this process. */
+  readonly scriptUser?: string | undefined;
 }
 
 /** Runs a program in a container. @throws any error when it cannot be run; ends soon after the signal aborts */

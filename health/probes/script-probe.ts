@@ -41,15 +41,22 @@ export function containerOf(fields: CheckFields): string {
 
 /** `spawn` blocks the process until the program is loaded, which never happens on a hung share. This shell waits instead. */
 const execArguments = ["-c", 'exec "$@"', "heddle"];
+/** Node's options `uid` and `gid` would drop the user's further groups, and keep the agent's environment. */
+const userArguments = [
+  "-c",
+  'user=$1; shift; group=$(id -g -- "$user") || exit 2; exec setpriv --reuid="$user" --regid="$group" --init-groups --reset-env -- "$@"',
+  "heddle",
+];
 /** Time to read the remaining output after the exit. */
 const drainMs = 100;
 
 function runScript(probe: ScriptProbe, context: ProbeContext): Promise<ProbeResult> {
-  const { clock, scope } = context;
+  const { clock, scope, scriptUser } = context;
+  const shell = scriptUser === undefined ? execArguments : [...userArguments, scriptUser];
   return new Promise((resolve, reject) => {
     const { tail, onOutput } = programOutput(context);
     const child = scope.own(
-      spawn("/bin/sh", [...execArguments, ...probe.args], {
+      spawn("/bin/sh", [...shell, ...probe.args], {
         detached: true,
         stdio: ["ignore", "pipe", "pipe"],
       }),

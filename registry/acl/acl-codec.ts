@@ -93,7 +93,13 @@ function createSchemas(): Schemas {
   const envelope = z.object({ format: z.literal(2), token, actual: token.exactOptional() });
   return {
     tokens: token.or(envelope.transform((stored) => stored.actual ?? stored.token)),
-    policies: z.object({ ...described, name, rules: text, datacenters: texts }),
+    policies: z.object({
+      ...described,
+      name,
+      rules: text,
+      datacenters: texts,
+      isFromConsul: z.literal(true).exactOptional(),
+    }),
     roles: z.object({ ...described, ...grants, name }),
     authMethods: z.object({
       ...described,

@@ -68,9 +68,16 @@ interface BindingRuleRecord extends Described {
   readonly bindVariable: string;
 }
 
+export interface PolicyRecord extends Described, Scoped {
+  readonly name: string;
+  readonly rules: string;
+  /** A move has copied it from Consul, so its rule `operator` covers only the routes that Consul has. */
+  readonly isFromConsul?: true;
+}
+
 export interface AclRecords {
   readonly tokens: TokenRecord;
-  readonly policies: Described & Scoped & { readonly name: string; readonly rules: string };
+  readonly policies: PolicyRecord;
   readonly roles: Described & Grants & { readonly name: string };
   readonly authMethods: AuthMethodRecord;
   readonly bindingRules: BindingRuleRecord;

@@ -36,6 +36,8 @@ export interface RightsSpec {
   readonly accessor: string;
   readonly defaultAccess: "deny" | "write";
   readonly rules: readonly Rule[];
+  /** Further access to the routes for which Consul needs the right `operator`, from policies of Consul. */
+  readonly consulOperator?: Access;
   /** Adds the rules of this tenant. They are not in `rules`. */
   readonly tenant?: string;
   /** Replaces `rules` and the rules of `tenant`. */
@@ -155,6 +157,11 @@ export class Rights {
     if (!this.allows(resource, name, required)) throw this.denied(resource, name, required);
   }
 
+  /** For a route that needs the right `operator` in Consul too. @throws REGISTRY_PERMISSION_DENIED */
+  assertConsulOperator(required: Access): void {
+    if (!contains(this.spec.consulOperator ?? "deny", required)) this.assert("operator", "", required);
+  }
+
   /** @throws REGISTRY_PERMISSION_DENIED */
   assertAll(subjects: readonly Subject[], required: Access): void {
     for (const { resource, name } of subjects) this.assert(resource, name, required);
@@ -179,7 +186,12 @@ export class Rights {
       accessor === ""
         ? ". The anonymous token is used implicitly when a request does not specify a token."
         : "";
-    const advice = tenant === undefined ? "" : `; ${cause ?? tenantAdvice(tenant, resource, name, required)}`;
+    const isConsuls = resource === "operator" && contains(this.spec.consulOperator ?? "deny", required);
+    const ofOperator = isConsuls
+      ? "; a policy from Consul grants it only for Consul's routes, so add a new policy"
+      : "";
+    const advice =
+      tenant === undefined ? ofOperator : `; ${cause ?? tenantAdvice(tenant, resource, name, required)}`;
     return new FabricError(
       "REGISTRY_PERMISSION_DENIED",
       `Permission denied: ${who} lacks permission '${resource}:${required}'${on}${why}${advice}`,

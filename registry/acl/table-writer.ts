@@ -29,6 +29,13 @@ export interface AclWriterOptions {
   readonly store: Store;
   readonly registry: RegistryReads;
   readonly clock: Clock;
+  /** The writer copies the entries of Consul. */
+  readonly isImport?: boolean;
+}
+
+/** A policy keeps its origin through edits, because tools such as Terraform write it again with Consul's meaning in mind. */
+function withOrigin<Content>(record: Content, isFromConsul: boolean): Content {
+  return isFromConsul ? { ...record, isFromConsul } : record;
 }
 
 /** All methods throw REGISTRY_INVALID, and REGISTRY_CONTENDED if a concurrent write wins. */
@@ -44,7 +51,8 @@ export class TableWriter<Kind extends AclKind> {
   }
 
   /** @param onceKey is written together with the record, and must not exist yet. @throws REGISTRY_LIMIT */
-  create(record: AclRecords[Kind], onceKey?: string): Promise<AclEntry<Kind>> {
+  create(given: AclRecords[Kind], onceKey?: string): Promise<AclEntry<Kind>> {
+    const record = withOrigin(given, this.#kind === "policies" && this.#options.isImport === true);
     return this.#quota.run(async () => {
       const limit = `${this.#kind}Max` as const;
       if (this.#table.size >= aclLimits[limit]) throw full(`a new ${this.#noun}`, limit);
@@ -53,7 +61,8 @@ export class TableWriter<Kind extends AclKind> {
     });
   }
 
-  async update(current: AclEntry<Kind>, record: AclRecords[Kind]): Promise<AclEntry<Kind>> {
+  async update(current: AclEntry<Kind>, given: AclRecords[Kind]): Promise<AclEntry<Kind>> {
+    const record = withOrigin(given, "isFromConsul" in current);
     const revision = await this.#replace(current.id, current, record);
     return { ...record, createIndex: current.createIndex, modifyIndex: revision };
   }

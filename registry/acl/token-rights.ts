@@ -25,7 +25,8 @@ import {
 } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
-import { hasExpired, Rights, unknownSecret } from "./rights.ts";
+import { hasExpired, Rights, type RightsSpec, unknownSecret } from "./rights.ts";
+import { type Rule, stronger } from "./rule.ts";
 import { syntheticPolicies } from "./templates.ts";
 import { tenantRights } from "./tenant-rights.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
@@ -94,8 +95,14 @@ export class TokenRights {
       const lineage = lineageOf(token, this.#acl) ?? [];
       const basis = this.#basisOf(lineage);
       if (!token.team && tenantUses(token, this.#acl).length === 0) {
-        const rules = rulesOf(expandToken(token, this.#acl).policies);
-        return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules }, basis);
+        const { policies } = expandToken(token, this.#acl);
+        // Where the default allows everything, a rule `operator` only restricts.
+        const isConsuls = ({ isFromConsul }: PolicyEntry) => isFromConsul && this.#defaultAccess === "deny";
+        const rules = withRulesOfConsul(
+          rulesOf(policies.filter((policy) => !isConsuls(policy))),
+          rulesOf(policies.filter(isConsuls)),
+        );
+        return new Rights({ ...holder, defaultAccess: this.#defaultAccess, ...rules }, basis);
       }
       // The operator may have given a creator to another tenant, or taken it from its tenant.
       const [tenant, ...others] = new Set(lineage.map((each) => this.#tenantOf(each)));
@@ -142,6 +149,22 @@ export class TokenRights {
     if (keys.size > basisRecordsMax) return undefined;
     return [...keys].map((key) => ({ key, modRevision: this.#acl.revisionOf(key) }));
   }
+}
+
+/** In Consul, the right `operator` tunes Raft. Here it also changes networks, which a move must not grant. */
+function withRulesOfConsul(
+  own: readonly Rule[],
+  ofConsul: readonly Rule[],
+): Pick<RightsSpec, "rules" | "consulOperator"> {
+  const isOperator = ({ resource }: Rule) => resource === "operator";
+  const all = [...own, ...ofConsul];
+  if (!ofConsul.some(isOperator)) return { rules: all };
+  const consulOperator = all
+    .filter(isOperator)
+    .map(({ access }) => access)
+    .reduce(stronger);
+  if (consulOperator === "deny") return { rules: all };
+  return { rules: [...own, ...ofConsul.filter((rule) => !isOperator(rule))], consulOperator };
 }
 
 export function isValidToken(token: TokenEntry, acl: AclReads, clock: Clock): boolean {

@@ -9,6 +9,7 @@ import type { Host } from "../lab/host.ts";
 
 const patiently = { timeout: 30_000 };
 const appToken = randomUUID();
+const raftToken = randomUUID();
 const lockFlags = "18446744073709551615";
 let site: ConsulSite;
 let s1: Host;
@@ -36,7 +37,13 @@ const register = (Name: string, Port: number, token: string = site.tokens.manage
   );
 
 beforeAll(async () => {
-  site = await ConsulSite.open({ hosts: ["s1", "c1"], consul: () => ({ client_addr: "0.0.0.0" }) });
+  site = await ConsulSite.open({
+    hosts: ["s1", "c1"],
+    consul: ({ name }) => ({
+      client_addr: "0.0.0.0",
+      ...(name === "c1" && { addresses: { dns: "127.0.0.2 127.0.0.1" } }),
+    }),
+  });
   [s1, c1] = [site.host("s1"), site.host("c1")];
   const ofFile = {
     service: { name: "filed", port: 1, check: { ttl: "10m" }, token: site.tokens.management },
@@ -55,6 +62,8 @@ beforeAll(async () => {
     Roles: [{ Name: "apps" }],
     ExpirationTTL: "1h",
   });
+  await site.ask(s1, "PUT /v1/acl/policy", { Name: "raft", Rules: 'operator = "write"' });
+  await site.ask(s1, "PUT /v1/acl/token", { SecretID: raftToken, Policies: [{ Name: "raft" }] });
   await site.ask(s1, `PUT /v1/kv/app/color?flags=${lockFlags}`, "blue");
   await site.ask(s1, "PUT /v1/kv/app/old", "1");
   await site.ask(s1, "PUT /v1/catalog/register", {
@@ -182,6 +191,22 @@ test("a client on another machine has the default token, as in Consul", async ()
   expect(await site.ask(s1, "GET /v1/catalog/service/web", undefined, { token: "", origin })).toHaveLength(1);
 });
 
+test("a token for Consul's operator routes keeps these, and needs a new policy for the networks", async () => {
+  const as = (request: string) => site.http(c1, request, { token: raftToken });
+  const refused = { status: 403, text: expect.stringContaining("add a new policy") };
+  const { ID, Rules } = await site.ask(s1, "GET /v1/acl/policy/name/raft");
+  await site.ask(s1, `PUT /v1/acl/policy/${ID}`, { Name: "raft", Rules, Description: "edited" });
+  for (const path of ["autopilot/configuration", "raft/configuration"])
+    expect(await as(`GET /v1/operator/${path}`)).toMatchObject({ status: 200 });
+  for (const request of ["GET /v1/heddle/networks", "DELETE /v1/heddle/networks/default"])
+    expect(await as(request)).toMatchObject(refused);
+
+  await site.ask(s1, "PUT /v1/acl/policy", { Name: "networks", Rules });
+  const { AccessorID } = await site.ask(s1, "GET /v1/acl/token/self", undefined, { token: raftToken });
+  await site.ask(s1, `PUT /v1/acl/token/${AccessorID}`, { Policies: [{ ID }, { Name: "networks" }] });
+  await expect.poll(() => as("GET /v1/heddle/networks"), patiently).toMatchObject({ status: 200 });
+});
+
 test("no client reaches the outdated Consul, whatever happens to the redirect", async () => {
   expect((await site.tryMove("redirect --off")).stderr).toContain("switch --back");
   expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");
@@ -256,4 +281,8 @@ test("after the finish Heddle has Consul's ports, also when it restarts", async 
   expect(c1.run(["nft", "list", "tables"])).not.toContain("heddle_consul");
   expect(await raw(c1, "app/color")).toBe("green");
   await expect.poll(() => site.dig(c1, "later.service.consul"), patiently).toEqual([c1.address]);
+  const digAt = (address: string) =>
+    c1.tryRun(["dig", "+short", "+tries=1", `@${address}`, "-p", "8600", "later.service.consul"]).stdout;
+  expect(digAt("127.0.0.2")).toBe(`${c1.address}\n`);
+  expect(digAt(c1.address)).toContain("refused");
 });

@@ -74,7 +74,7 @@ export function selfRoutes(options: SelfParts): readonly Route[] {
       ...(call.rights().allows("agent", self.node, "read") && { HeddleVersion: self.version }),
     });
   const host = async (call: Call) => {
-    call.rights().assert("operator", "", "read");
+    call.rights().assertConsulOperator("read");
     return json(call, await hostJson(clock.wallMs()));
   };
   return [

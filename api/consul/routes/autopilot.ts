@@ -8,7 +8,7 @@ import { type Call, json, type Route } from "../../http/route.ts";
 
 export function autopilotRoute(autopilot: AutopilotSettings, { datacenter }: SelfInfo): Route {
   const read = async (call: Call) => {
-    call.rights().assert("operator", "", "read");
+    call.rights().assertConsulOperator("read");
     assertDatacenter(call.query, datacenter);
     const {
       settings = readSettings(BodyFields.of({}, "")),
@@ -18,7 +18,7 @@ export function autopilotRoute(autopilot: AutopilotSettings, { datacenter }: Sel
     return json(call, { ...settings, CreateIndex: createIndex, ModifyIndex: modifyIndex });
   };
   const write = async (call: Call) => {
-    call.rights().assert("operator", "", "write");
+    call.rights().assertConsulOperator("write");
     assertDatacenter(call.query, datacenter);
     const cas = call.query.uint("cas", "Error parsing cas value");
     const settings = readSettings(BodyFields.parse(call.request.body));

@@ -19,7 +19,7 @@ export function operatorRoutes(
 ): readonly Route[] {
   const { registry } = context;
   const serversFor = (call: Call) => {
-    call.rights().assert("operator", "", "read");
+    call.rights().assertConsulOperator("read");
     assertDatacenter(call.query, registry.datacenter);
     return serversOf(registry, self, backends.cluster);
   };
@@ -95,7 +95,7 @@ export function operatorRoutes(
   };
 
   const usage = (call: Call) => {
-    call.rights().assert("operator", "", "read");
+    call.rights().assertConsulOperator("read");
     return blockingRead(context, call, { kind: "instances" }, (headers) => {
       const Usage = { [registry.datacenter]: backends.usage(call) };
       return json(call, { Usage, KnownLeader: registry.contact().following }, headers);
@@ -106,7 +106,7 @@ export function operatorRoutes(
    * Removes a node that is not alive from the catalog. A live node stays, because its agent would register it again.
    */
   const forceLeave = async (call: Call) => {
-    call.rights().assert("operator", "", "write");
+    call.rights().assertConsulOperator("write");
     const name = argument(call, "Missing node name");
     const reads = context.reads(call);
     const node = reads.node(name);

@@ -10,7 +10,7 @@ const defaultSeconds = { cpu: 30, heap: 5 };
 
 export function profileRoutes(clock: Clock): readonly Route[] {
   const profile = (kind: "cpu" | "heap") => async (call: Call) => {
-    call.rights().assert("operator", "", "read");
+    call.rights().assertConsulOperator("read");
     const seconds = Number(call.query.get("seconds") || defaultSeconds[kind]);
     if (!(seconds > 0 && seconds <= profileSecondsMax))
       throw badRequest(`Invalid value for ?seconds: expected a number above 0, at most ${profileSecondsMax}`);

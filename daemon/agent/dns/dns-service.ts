@@ -60,6 +60,8 @@ export interface DnsServiceOptions {
   /** The domains of Consul's names. Default: those that every fabric has. */
   readonly domains?: readonly string[];
   readonly listen: HostPort;
+  /** Further addresses for the host, which may appear after the start, as that of Docker's bridge does. */
+  readonly further?: readonly HostPort[];
   /** Default: the name servers in /etc/resolv.conf. */
   readonly upstream?: readonly NameServer[];
   readonly forwardZones: NonNullable<ForwardOptions["zones"]>;
@@ -107,7 +109,7 @@ export class DnsService {
     const names = new DnsService(options);
     await names.#host.start();
     teardown.add("DNS", () => names.#stop());
-    await names.#spread(options.listen);
+    await names.#spread((address) => address);
     return names;
   }
 
@@ -241,22 +243,24 @@ export class DnsService {
     return servers.length > 0 ? servers.map((address) => ({ address, port: 53 })) : undefined;
   }
 
-  /** Opens the host's listener a second time, at another address. @throws DNS_LISTEN */
-  async listenAlso(address: HostPort): Promise<void> {
+  /** Opens the host's listeners a second time, at other addresses. @throws DNS_LISTEN */
+  async listenAlso(addressFor: (listener: HostPort) => HostPort): Promise<void> {
+    const address = addressFor(this.#options.listen);
     const server = this.#server(firstAddress(address), false);
     await server.start();
     if (this.#stopped) return server.stop();
     this.#further = { server, address };
-    await this.#spread(address);
+    await this.#spread(addressFor);
   }
 
-  async #spread(wildcard: HostPort): Promise<void> {
-    if (!isWildcard(wildcard)) return;
-    const { kernel, clock } = this.#options;
+  async #spread(addressFor: (listener: HostPort) => HostPort): Promise<void> {
+    const { kernel, clock, listen, further = [] } = this.#options;
+    if (!isWildcard(listen) && further.length === 0) return;
     const { listenOnEveryAddress } = await import("./every-address.ts");
-    const taken = [firstAddress(wildcard), gatewayListen];
+    const listeners = [listen, ...further].map(addressFor);
+    const taken = [firstAddress(addressFor(listen)), gatewayListen];
     const serverAt = (address: HostPort) => this.#server(address, false);
-    this.#closers.push(await listenOnEveryAddress({ wildcard, taken, kernel, clock, serverAt }));
+    this.#closers.push(await listenOnEveryAddress({ listeners, taken, kernel, clock, serverAt }));
   }
 
   /** Listens on the containers' gateway address, now or as soon as it is available. */

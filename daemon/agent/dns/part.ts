@@ -131,6 +131,7 @@ export const dnsPart = agentPart({
           hostsOfServers(connection.client.state.address, connection.fabricServers(), underlay.addresses[0]),
         ),
         listen,
+        further: options.furtherDns ?? [],
         pools: () => dataplane.view.pools,
         guard,
         guests,

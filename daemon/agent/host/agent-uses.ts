@@ -12,7 +12,7 @@ import type { FabricView } from "../dataplane/fabric-view.ts";
 export interface AgentFacts {
   readonly options: Pick<
     AgentOptions,
-    "servers" | "http" | "plainHttp" | "dns" | "vxlanPort" | "dataDir" | "runDir" | "zone"
+    "servers" | "http" | "plainHttp" | "dns" | "furtherDns" | "vxlanPort" | "dataDir" | "runDir" | "zone"
   >;
   readonly node: string;
   readonly underlay: readonly Ip[];
@@ -26,7 +26,7 @@ const bgpListener: ListenAddress = { ip: parseIp("0.0.0.0"), port: bgpPort, prot
 
 export function agentUses(facts: AgentFacts): HostUses {
   const { options, node, underlay, view, sharedRanges, grpc } = facts;
-  const { servers, http, plainHttp, dns, vxlanPort, dataDir, runDir, zone } = options;
+  const { servers, http, plainHttp, dns, furtherDns = [], vxlanPort, dataDir, runDir, zone } = options;
   const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
     fabric && name !== node ? fabric : [],
   );
@@ -53,7 +53,11 @@ export function agentUses(facts: AgentFacts): HostUses {
     listens: [
       { ...http, protocols: ["tcp"], option: "--http" },
       ...(plainHttp ? [{ ...plainHttp, protocols: ["tcp"] as const, option: "--plain-http" }] : []),
-      { ...dns, protocols: ["tcp", "udp"], option: "--dns" },
+      ...[dns, ...furtherDns].map((each) => ({
+        ...each,
+        protocols: ["tcp", "udp"] as const,
+        option: "--dns",
+      })),
       containerDns,
       ...(speaksBgp ? [bgpListener] : []),
     ],

@@ -18,6 +18,7 @@ export const registrationsPart = agentPart({
       limits: options.limits?.registrations,
       enableScripts: options.enableScripts,
       enableLocalScripts: options.enableLocalScripts,
+      scriptUser: options.scriptUser,
       servicesDir: options.servicesDir,
       consulNamespace: options.consulNamespace,
       ask: async (request) => (await api.promise)(request),

@@ -26,6 +26,7 @@ import { aliasSource } from "./aliases.ts";
 import { defendedRegistrations } from "./defended-registrations.ts";
 import { DefinitionFolder } from "./definition-folder.ts";
 import type { Subject } from "./plan-definitions.ts";
+import { scriptUserOf } from "./script-user.ts";
 
 export interface RegistrationsOptions {
   readonly limits?: ProcessLimits["registrations"];
@@ -38,6 +39,7 @@ export interface RegistrationsOptions {
   readonly enableScripts: boolean;
   /** Allows the scripts of definition files only. */
   readonly enableLocalScripts?: boolean | undefined;
+  readonly scriptUser?: string | undefined;
   /** Folder with definition files. */
   readonly servicesDir?: string;
   /** The namespace that counts as `default` in those files. */
@@ -91,6 +93,7 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     sink,
     enableScripts,
     enableLocalScripts: options.enableLocalScripts,
+    scriptUser: scriptUserOf(options.scriptUser, servicesDir),
     // Stored checks keep running after the limit was lowered; the state refuses new ones.
     limits: { checksMax: Math.max(limits.checksMax ?? healthLimits.checksMax, state.checks().length) },
     aliases: aliasSource({ node, state, clock, ask }),

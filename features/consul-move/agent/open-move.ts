@@ -26,7 +26,7 @@ const repairPauseMs = 50;
 
 export interface MoveNeeds extends Pick<HostMoveOptions, "registrations" | "flush"> {
   readonly node: string;
-  readonly dns: { listenAlso(address: HostPort): Promise<void> };
+  readonly dns: { listenAlso(addressFor: (listener: HostPort) => HostPort): Promise<void> };
   /** The hooks of all parts, from the phase `start` on. */
   readonly hooks: readonly AgentHooks[];
 }
@@ -39,7 +39,13 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
   const parsed = (texts: readonly string[]) =>
     texts.map((text) => parseHostPort("an address of Consul", text));
   const { http, https, dns } = settings.listeners;
-  const listeners = [options.http, options.plainHttp, options.https?.listen, options.dns];
+  const listeners = [
+    options.http,
+    options.plainHttp,
+    options.https?.listen,
+    options.dns,
+    ...(options.furtherDns ?? []),
+  ];
   const spare = [...new Set(listeners.flatMap((each) => each?.port ?? []))];
   const ports = { tcp: parsed([...http, ...https, ...dns]), udp: parsed(dns), spare };
   const redirect = new Redirect({ kernel, clock, files, ports });
@@ -71,7 +77,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     async takePorts() {
       if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
       hasHttpPorts = true;
-      if (!hasDnsPort) await needs.dns.listenAlso(final(options.dns));
+      if (!hasDnsPort) await needs.dns.listenAlso(final);
       hasDnsPort = true;
     },
   });

@@ -128,7 +128,7 @@ function factsOf({ dataDir, tls }: ConsulSettings, defaultTokenFile: string): Ho
   return {
     hasIpv6: existsSync("/proc/net/if_inet6"),
     // Consul itself creates this file.
-    isConsulRoot: orUndefined(() => statSync(join(dataDir, "serf/local.snapshot")).uid) === 0,
+    consulUid: orUndefined(() => statSync(join(dataDir, "serf/local.snapshot")).uid),
     configDir: configDirs.find((path) => existsSync(path)),
     keyFile: orUndefined(() => keyBeside(tls.cert)),
     defaultTokenFile,

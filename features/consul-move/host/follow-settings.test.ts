@@ -20,7 +20,7 @@ const plain: ConsulSettings = {
 };
 const host: HostFacts = {
   hasIpv6: true,
-  isConsulRoot: false,
+  consulUid: 850,
   configDir: "/etc/consul.d",
   keyFile: undefined,
   defaultTokenFile: "/data/default.token",
@@ -60,6 +60,10 @@ test.each<[Partial<ConsulSettings>, object]>([
     { listeners: { ...listeners, http: ["172.17.0.1:8500", "127.0.0.1:8500"] } },
     { http: "127.0.0.1:8500", "plain-http": "172.17.0.1:8500" },
   ],
+  [
+    { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } },
+    { dns: ["127.0.0.1:8600", "172.17.0.1:8600"] },
+  ],
   [{ domains: ["sd.example.org", "consul"] }, { "dns-domain": ["sd.example.org"] }],
   [
     { ...https, tls: files },
@@ -74,12 +78,18 @@ test.each<[Partial<ConsulSettings>, object]>([
   expect(follow(consul, {}, { keyFile: "/tls/key.pem" })).toMatchObject(expected);
 });
 
-test("programs are allowed only where Consul runs them as root too", () => {
-  expect(follow({ scripts: "all" })).not.toHaveProperty("enable-scripts");
-  expect(follow({ scripts: "files" })).not.toHaveProperty("enable-local-scripts");
-  expect(follow({ scripts: "files" }, {}, { isConsulRoot: true })).toMatchObject({
+test("programs run as Consul's user, and are refused if that user is unknown", () => {
+  expect(follow({ scripts: "all" })).toMatchObject({ "enable-scripts": "true", "script-user": "850" });
+  expect(follow({ scripts: "files" })).toMatchObject({
     "enable-local-scripts": "true",
+    "script-user": "850",
   });
+  expect(follow({ scripts: "files" })).not.toHaveProperty("enable-scripts");
+  const unknown = { consulUid: undefined };
+  expect(() => follow({ scripts: "files" }, {}, unknown)).toThrow("set Heddle's script-user");
+  expect(follow({ scripts: "files" }, { "script-user": "consul" }, unknown)).not.toHaveProperty(
+    "script-user",
+  );
 });
 
 test("the operator's own settings stay", () => {
@@ -95,7 +105,7 @@ test.each<[name: string, Partial<ConsulSettings>, given?: Record<string, string>
   ["acl-token-file", {}, { "acl-token-file": "/etc/heddle/dns.token" }],
   ["enable-scripts", { scripts: "files" }, { "enable-scripts": "true" }],
   ["client_addr", { acl: "allow", listeners: { ...listeners, http: ["0.0.0.0:8500"] } }],
-  ["addresses.dns", { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } }],
+  ["addresses.http", { listeners: { ...listeners, http: ["10.0.0.1:8500", "172.17.0.1:8500"] } }],
   ["ports.dns", { listeners: { ...listeners, dns: ["0.0.0.0:53"] } }],
   ["http", {}, { http: "127.0.0.1:8510" }],
   ["8502", { listeners: { ...listeners, grpc: ["127.0.0.1:8502"] } }, { grpc: "0.0.0.0:8502" }],

@@ -16,7 +16,7 @@ import { spareOffset } from "./places.ts";
 /** The facts of this host that Consul's API does not reveal. */
 export interface HostFacts {
   readonly hasIpv6: boolean;
-  readonly isConsulRoot: boolean;
+  readonly consulUid: number | undefined;
   /** Consul's folder of definition files. */
   readonly configDir: string | undefined;
   /** The file with the private key of Consul's certificate. */
@@ -94,27 +94,32 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
     throw refused(
       `Consul and Heddle's server both use port ${taken}; change Heddle's grpc, or Consul's port`,
     );
-  const one = (key: string, setting: string, addresses: readonly HostPort[] = []) => {
-    const [only] = addresses;
-    const chosen = given(key);
-    if (!only) return {};
-    if (only.port + spareOffset > 65_535)
+  const follow = (key: string, setting: string, addresses: readonly HostPort[] = []) => {
+    if (addresses.length === 0) return {};
+    if (addresses.some(({ port }) => port + spareOffset > 65_535))
       throw refused(`${setting} has a port above 55535; choose a lower one`);
-    const listener = chosen === undefined ? only : parseHostPort(key, chosen);
-    const missed = addresses.find((address) => !covers(listener, address));
-    if (!missed) return { [key]: printHostPort(widened(listener)) };
-    throw refused(
-      chosen === undefined
-        ? `${setting} has several addresses, and Heddle's ${key} has one; set ${key} to 0.0.0.0:${only.port}, or give Consul one address`
-        : `Consul listens on ${printHostPort(missed)}, but Heddle's ${key} is ${chosen}; remove Heddle's setting`,
-    );
+    const chosen = given(key);
+    // A wildcard is no fix, because it would open the port to more machines.
+    if (chosen === undefined && addresses.length > 1 && key !== "dns")
+      throw refused(`${setting} has several addresses, and Heddle's ${key} has one; give Consul one of them`);
+    const own = chosen?.split(" ").map((text) => parseHostPort(key, text)) ?? addresses;
+    const missed = addresses.find((address) => !own.some((listener) => covers(listener, address)));
+    if (missed)
+      throw refused(
+        `Consul listens on ${printHostPort(missed)}, but Heddle's ${key} is ${chosen}; remove Heddle's setting`,
+      );
+    // Only the first address must exist when the agent starts.
+    const texts = own
+      .toSorted((a, b) => Number(isLoopback(b.ip)) - Number(isLoopback(a.ip)))
+      .map((listener) => printHostPort(widened(listener)));
+    return { [key]: texts.length > 1 ? texts : texts[0] };
   };
   return {
-    ...one("http", "addresses.http", local && [local]),
-    ...one("plain-http", "addresses.http", further),
+    ...follow("http", "addresses.http", local && [local]),
+    ...follow("plain-http", "addresses.http", further),
     "plain-http-agent-token": further.length > 0 ? "true" : undefined,
-    ...one("https", "addresses.https", https),
-    ...one("dns", "addresses.dns", dns),
+    ...follow("https", "addresses.https", https),
+    ...follow("dns", "addresses.dns", dns),
   };
 }
 
@@ -143,14 +148,21 @@ function certificates({ listeners, tls }: ConsulSettings, host: HostFacts, given
   };
 }
 
-/** Heddle runs programs as root, so it follows only a Consul that does so too. Otherwise the operator decides. */
-function scripts({ scripts }: ConsulSettings, { isConsulRoot }: HostFacts, given: Given): FollowedSettings {
+/** Programs run as the user who ran them under Consul. */
+function scripts({ scripts }: ConsulSettings, { consulUid }: HostFacts, given: Given): FollowedSettings {
   if (given("enable-scripts") === "true" && scripts !== "all")
     throw refused(
       "enable-scripts lets clients run programs, which Consul does not; use enable-local-scripts",
     );
-  if (!isConsulRoot || scripts === "none") return {};
-  return { [scripts === "all" ? "enable-scripts" : "enable-local-scripts"]: "true" };
+  if (scripts === "none") return {};
+  if (consulUid === undefined && given("script-user") === undefined)
+    throw refused(
+      "Consul runs scripts, but its data_dir does not show as which user; set Heddle's script-user",
+    );
+  return {
+    [scripts === "all" ? "enable-scripts" : "enable-local-scripts"]: "true",
+    "script-user": consulUid?.toString(),
+  };
 }
 
 function parsed(addresses: readonly string[]): readonly HostPort[] {

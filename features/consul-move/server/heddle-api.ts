@@ -12,7 +12,7 @@ export type AclMode = "off" | "allow" | "deny";
 
 export function heddleApi(store: Store, registry: Registry, mode: AclMode): ConsulApi {
   const { datacenter, acl: reads } = registry;
-  const writer = new AclWriter({ store, registry, clock });
+  const writer = new AclWriter({ store, registry, clock, isImport: true });
   const acl = mode !== "off" && {
     acl: { rights: new TokenRights(reads, datacenter, mode, clock), reads, writer, defaultPolicy: mode },
   };

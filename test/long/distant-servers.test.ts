@@ -128,6 +128,10 @@ test("a server names the firewall that blocks its new public address, and its no
 test("the status names a node and a linked datacenter that reach one server, until the port is open", async () => {
   const at = (address: string | undefined) => `${address}:8502`;
   const polling = { interval: 1000, timeout: 120_000 };
+  // An address that the node has never reached is only unobserved, and s2 has a new one.
+  await expect
+    .poll(() => cluster.fabric.component(n1, "known servers")?.details, polling)
+    .toMatchObject({ learned: expect.arrayContaining([at(s2.publicAddress)]), unverified: [] });
   const other = lab.addHost("dc2", sites.office);
   const gateway = lab.gatewayOf(n1);
   const closed = `ip daddr { ${s2.publicAddress}, ${s3.publicAddress} } tcp dport 8502 reject with tcp reset`;

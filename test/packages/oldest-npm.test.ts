@@ -67,6 +67,14 @@ afterAll(async () => {
   rmSync(home, { recursive: true, force: true });
 });
 
+test("npm ci refuses an older Node, and names the one that it needs", async () => {
+  const older = join(home, "older.cjs");
+  writeFileSync(older, 'Object.defineProperty(process, "version", { value: "v24.11.0" });');
+  const { status, stderr } = await runAsync(shell(`NODE_OPTIONS="-r ${older}" npm ci`), { timeoutMs });
+  expect(stderr).toMatch(/EBADENGINE.*>=26/s);
+  expect(status).toBe(1);
+});
+
 test("after npm ci, scripts run with the project's own Node", async () => {
   expect(await output("npm --version; node --version")).toMatch(/^11\..*\nv26\.0\./);
   await output("npm ci");

@@ -11,14 +11,15 @@ import {
   onTestFinished,
   test,
 } from "vitest";
+import { memberDirectory } from "../../daemon/index.ts";
+import { createKey } from "../../daemon/server/replication/member/certificates.ts";
+import { MemberDirectory } from "../../daemon/server/replication/member/member-directory.ts";
 import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
 import { changePublicAddress, DistantServers, publicly } from "../lab/distant-servers.ts";
 import { hasRecordedVoters } from "../lab/grown-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { componentOf, componentsOf } from "../lab/local-api.ts";
-
-/** The last release whose servers publish no key, and keep their public address. */
 
 let fabric: DistantServers;
 beforeEach(() => onTestFailed(() => void process.stderr.write(fabric.logs())));
@@ -185,6 +186,10 @@ describe("three servers at three providers, in one history", () => {
     };
 
     await stopAndMove("203.0.113.40");
+    // The others cannot check the claim of a server whose key they have not recorded.
+    const member = new MemberDirectory(memberDirectory(s3.dataDir));
+    const record = member.read();
+    if (record) member.write({ ...record, key: createKey() });
     await says("run `heddle recover addresses 203.0.113.40` on another server");
     const recover = s1.heddle("recover", "addresses", "203.0.113.40", "--data-dir", s1.dataDir);
     expect(await s1.runAsync(recover, { timeoutMs: 200_000 })).toMatchObject({ status: 0 });

@@ -98,7 +98,7 @@ describe("apply()", () => {
       const declared = { set: "a", networks: [{ ...network, separate, docker: separate }] };
       expect(stepsOf(await fabric.apply(declared))).toEqual(["change network shop"]);
       const stored = (await fabric.fabric.networks()).at(-1);
-      expect([stored?.separate, stored?.docker]).toEqual([separate || undefined, separate || undefined]);
+      expect([stored?.separate, stored?.docker]).toEqual([separate, separate || undefined]);
       expect((await fabric.plan(declared)).steps).toEqual([]);
     }
   });

@@ -10,6 +10,7 @@ import type {
   SnapshotRecord,
 } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
+import type { OpenAccess } from "./access/open-access.ts";
 import type { ServiceContainers } from "./access/tenant-agent.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";
@@ -103,6 +104,7 @@ export interface ServerBackends {
   readonly txnBytesMax?: number;
   /** Mesos-DNS's HTTP interface, if enabled. */
   readonly mesos?: MesosBackend;
+  readonly openAccess?: OpenAccess;
   /** Present if ACLs are enabled. */
   readonly acl?: ServerAcl;
 }

@@ -6,18 +6,14 @@
  */
 import createRouter, { type HTTPVersion, type Instance } from "find-my-way";
 import { FabricError } from "../base/errors/index.ts";
-import { allRights, noRights, type Rights } from "../registry/index.ts";
-import {
-  currentRights,
-  everybody,
-  type RightsSource,
-  secretOf,
-  withSecretInHeader,
-} from "./access/access.ts";
+import { noRights, type Rights } from "../registry/index.ts";
+import { currentRights, everybody, secretOf, withSecretInHeader } from "./access/access.ts";
 import { guardedAgent, openAgent } from "./access/guarded-agent.ts";
 import { GuardedReads } from "./access/guarded-reads.ts";
 import { guardedWrites } from "./access/guarded-writes.ts";
+import { withOpenAccess } from "./access/open-access.ts";
 import { routeBackends } from "./access/route-backends.ts";
+import { rightsBySender } from "./access/senders.ts";
 import { tenantAgent } from "./access/tenant-agent.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
 import type { ReadContext } from "./blocking/blocking.ts";
@@ -67,7 +63,7 @@ export function createApi(options: ApiOptions): ApiHandler {
   // Created on the first request, because a process has up to three routers and should start fast.
   let made: Router | undefined;
   const router = () => (made ??= routerOf(options));
-  const rightsOf = rightsSourceOf(options);
+  const rightsSourceOf = rightsBySender(options);
 
   const answer = (request: ApiRequest): ApiResponse | Promise<ApiResponse> => {
     const { target } = request;
@@ -84,6 +80,7 @@ export function createApi(options: ApiOptions): ApiHandler {
     const { node } = options.self;
     const rest = found.params["*"] ?? "";
     const confirming = route.confirmation?.before(request, query);
+    const rightsOf = rightsSourceOf(request);
     if (rightsOf === everybody || route.ignoresToken) {
       const call = { request, query, rest, node, rights: rightsOf === everybody ? everybody : withoutRights };
       return confirming ? confirming.then(() => handler(call)) : handler(call);
@@ -105,7 +102,7 @@ export function createApi(options: ApiOptions): ApiHandler {
   const write = options.server?.writes?.around(async (request) => answer(request)) ?? answer;
 
   // Adds a single promise, because each waiting request keeps it.
-  return (received) => {
+  const handle: ApiHandler = (received) => {
     const request = withSecretInHeader(received);
     const refused = (error: unknown) => refuse(error, request);
     try {
@@ -115,6 +112,8 @@ export function createApi(options: ApiOptions): ApiHandler {
       return Promise.resolve(error).then(refused);
     }
   };
+  const { openAccess, acl } = options.server ?? {};
+  return openAccess?.isOpen ? withOpenAccess(handle, openAccess, acl !== undefined) : handle;
 }
 
 function routerOf(options: ApiOptions): Router {
@@ -128,7 +127,8 @@ function routerOf(options: ApiOptions): Router {
 export function routesOf(options: ApiOptions): readonly Route[] {
   const { self, clock, random = Math.random, server, agent, forward, meters = [] } = options;
   const ofAgent = agent ? [() => agentMetrics(agent)] : [];
-  const renewRights = ({ request, query }: Call) => rightsSourceOf(options)(secretOf(request, query));
+  const rightsSourceOf = rightsBySender(options);
+  const renewRights = ({ request, query }: Call) => rightsSourceOf(request)(secretOf(request, query));
   const streams = new AgentStreams(renewRights, clock);
   const routes = [
     ...selfRoutes(options),
@@ -143,9 +143,9 @@ export function routesOf(options: ApiOptions): readonly Route[] {
       const tenancy = options.tenancy?.();
       // The node may learn of a token before it learns of the token's tenant.
       if (!tenancy || (tenancy.tenants.size === 0 && !rights.isConfined))
-        return rights === allRights ? open : guardedAgent(agent, self.node, rights);
+        return rights.isUnfiltered ? open : guardedAgent(agent, self.node, rights);
       const backend = tenantAgent(agent, self.node, rights, tenancy, options.containers);
-      return rights === allRights ? openAgent(backend) : guardedAgent(backend, self.node, rights);
+      return rights.isUnfiltered ? openAgent(backend) : guardedAgent(backend, self.node, rights);
     };
     const context = { agentOf, renewRights, clock, random, warnings: new Warnings(options.onWarning) };
     routes.push(...consul.onAgent.flatMap((make) => make({ context, self })));
@@ -181,7 +181,7 @@ function passedRoutesOf(options: ApiOptions): readonly PassedRoute[] {
       ? [
           {
             path: fabricStatusPath,
-            handle: (request: ApiRequest) => fabricStatus(request, rightsSourceOf(options)),
+            handle: (request: ApiRequest) => fabricStatus(request, rightsBySender(options)(request)),
           },
         ]
       : []),
@@ -213,11 +213,11 @@ function contextOf(
     registry,
     reads: (call) => {
       const rights = call.rights();
-      return rights === allRights ? registry : new GuardedReads(registry, rights);
+      return rights.isUnfiltered ? registry : new GuardedReads(registry, rights);
     },
     writes: (call) => {
       const rights = call.rights();
-      return rights === allRights ? writer : guardedWrites(writer, registry, rights);
+      return rights.isUnfiltered ? writer : guardedWrites(writer, registry, rights);
     },
     defaultPolicy: acl?.defaultPolicy ?? "allow",
     longPolls: new LongPolls(registry, clock, random),
@@ -227,21 +227,6 @@ function contextOf(
     random,
     warnings: new Warnings(onWarning),
     node: self.node,
-  };
-}
-
-function rightsSourceOf({ rightsOf, server, tenants }: ApiOptions): RightsSource {
-  const acl = server?.acl;
-  const source = rightsOf ?? (acl ? (secret: string) => acl.rights.of(secret) : everybody);
-  if (source === everybody) return everybody;
-  const tenantOfNode = server && ((node: string) => server.registry.node(node)?.fabric?.tenant);
-  const confine = (rights: Rights) => {
-    const known = server?.registry.tenancy.tenants ?? tenants?.();
-    return known ? rights.among(known, tenantOfNode) : rights;
-  };
-  return (secret) => {
-    const rights = source(secret);
-    return rights instanceof Promise ? rights.then(confine) : confine(rights);
   };
 }
 

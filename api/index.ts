@@ -3,6 +3,8 @@
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
+export type { OpenAccess, OpenUse } from "./access/open-access.ts";
+export { fromNode, fromNodeHeaders, fromPort, rightsAtSocket } from "./access/senders.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";
 export { TenantTurns } from "./access/tenant-turns.ts";

@@ -59,10 +59,6 @@ function client(
     // Otherwise missing rights would look like missing data, and an incomplete export would pass for a backup.
     onFiltered: () =>
       noteOnce("entries that the token may not read are left out; set HEDDLE_TOKEN to one that may"),
-    onTokenIgnored: () =>
-      noteOnce(
-        "the token was ignored, because the server's socket grants all rights; to use it, add --http with the server's address, such as http://127.0.0.1:8500",
-      ),
     ...(options.timeoutMs !== undefined && { timeoutMs: options.timeoutMs }),
     stale: options.stale ?? false,
     scope: scopeQuery(process.env["CONSUL_NAMESPACE"], process.env["CONSUL_PARTITION"]),

@@ -94,7 +94,7 @@ function missingRightFix({ code, message }: FabricError): string | undefined {
   if (access === undefined || /; (?:tenant \w+ (?:uses|leaves) |the token is read-only)/.test(message))
     return undefined;
   const policy = access === "read" ? "builtin/global-read-only" : "global-management";
-  return `set HEDDLE_TOKEN to a token with this right; root on a server's host creates one with \`heddle acl token create --policy ${policy} --ttl 8h --http unix:/run/heddle/server.sock\``;
+  return `set HEDDLE_TOKEN to a token with this right; root on a server's host needs none, and creates one with \`heddle acl token create --policy ${policy} --ttl 8h --http unix:/run/heddle/server.sock\``;
 }
 
 /** Converts a failed system call that no module handled. It is no defect of Heddle, so it is shown without a stack trace. */

@@ -127,6 +127,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   /** False: no Docker Engine. */
   readonly docker: string | false;
   readonly dockerTags?: "traefik";
+  readonly registratorVariables?: boolean;
   readonly dockerPluginDir?: string;
   readonly dockerGrace: string;
 }

@@ -53,6 +53,7 @@ import { hostPortsPart } from "./host-ports/part.ts";
 import { kubernetesPart } from "./kubernetes/agent/part.ts";
 import { podsPart } from "./kubernetes/agent/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";
+import { openServicesPart } from "./open-access/agent/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { peersPart } from "./peers/agent/part.ts";
 import { podmanPart } from "./podman/part.ts";
@@ -110,6 +111,7 @@ export const agentParts: readonly AgentPart[] = [
   dnsPart,
   // After a restart, DNS answers from here on. These three wait for the store and for the engines' lists of containers.
   ownServerPart,
+  openServicesPart,
   podmanPart,
   registrarPart,
   managedNetworksPart,

@@ -42,6 +42,8 @@ import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
 import { podNetworkPart } from "./kubernetes/server/pod-network.ts";
 import { leaseLengthsPart } from "./lease-lengths/part.ts";
+import { firstRightsPart } from "./open-access/server/new-fabric.ts";
+import { openAccessPart } from "./open-access/server/part.ts";
 import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
@@ -66,6 +68,7 @@ export const serverParts: readonly ServerPart[] = [
   serverClocksPart,
   poolsPart,
   levelPart,
+  firstRightsPart,
   podNetworkPart,
   publicAddressesPart,
   settingsPart,
@@ -88,6 +91,7 @@ export const serverParts: readonly ServerPart[] = [
   tenantsPart,
   setsPart,
   consulMovePart,
+  openAccessPart,
   // Collects the hook `migrations` of the parts above.
   upgradePart,
   // Collects the hooks `backends` and `operations` of the parts above.

@@ -4,7 +4,7 @@
  * store, registry, clock })` implements RegistryWrites.
  */
 
-export { bootstrapKey } from "./acl/acl-codec.ts";
+export { bootstrapKey, type DnsRights, dnsRightsKey } from "./acl/acl-codec.ts";
 export {
   type AclEntry,
   type AclKind,
@@ -24,7 +24,7 @@ export {
 export type { AclReads } from "./acl/acl-state.ts";
 export { AclSweeper } from "./acl/acl-sweeper.ts";
 export { AclWriter, type TokenSpec } from "./acl/acl-writer.ts";
-export { allRights, hasExpired, noRights, Rights, unknownSecret } from "./acl/rights.ts";
+export { allRights, hasExpired, noRights, Rights, rightsWithoutAcls, unknownSecret } from "./acl/rights.ts";
 export {
   canonicalNodeName,
   catalogNodeName,
@@ -34,7 +34,7 @@ export {
   subjectsOfService,
 } from "./acl/subjects.ts";
 export type { TableWriter } from "./acl/table-writer.ts";
-export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
+export { dnsTemplate, policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
 export { narrowedTokens, tenantTokenProblems } from "./acl/tenant-grants.ts";
 export {
   assertLoginShare,

@@ -14,7 +14,7 @@ import {
 import { Query } from "../http/query.ts";
 import { type ApiRequest, changed } from "../http/request.ts";
 
-/** Present on servers with ACLs enabled; without it, every client may do everything. */
+/** Present on servers with ACLs enabled; senders.ts has the rights without it. */
 export interface ServerAcl {
   readonly rights: TokenRights;
   readonly reads: AclReads;

@@ -44,7 +44,9 @@ export function routeBackends({
       return usageOf(registry);
     },
     unfiltered(call) {
-      call.rights().assert("acl", "", "write");
+      // Without ACLs, every client reads the same data one by one, unless the store has kept tokens.
+      if (!call.rights().isUnfiltered || registry.acl.isBootstrapped)
+        call.rights().assert("acl", "", "write");
       return registry;
     },
   };

@@ -3,10 +3,18 @@ import { buffer } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { Rights } from "../../registry/index.ts";
 import { declaredFabric } from "../../test/fixtures/declared-fabric.ts";
-import { coordinate, type GuardedApi, guardedApi, tenantAddress } from "../../test/fixtures/guarded-api.ts";
+import {
+  callerOf,
+  coordinate,
+  type GuardedApi,
+  guardedApi,
+  tenantAddress,
+} from "../../test/fixtures/guarded-api.ts";
 import { routeRights } from "../../test/reference/route-rights.ts";
 import { packSnapshot } from "../consul/snapshot/archive.ts";
-import { routesOf } from "../create-api.ts";
+import { createApi, routesOf } from "../create-api.ts";
+import type { ApiRequest } from "../http/request.ts";
+import { fromNode, fromPort } from "./senders.ts";
 
 const emptyBackup = await buffer(packSnapshot({ datacenter: "dc1", revision: 1, at: "" }, []));
 
@@ -240,3 +248,36 @@ test("the tested API has the operations of every part of a server", async () => 
 test.each(rows)("%s %s needs the intended rights", async (method, path, intended) => {
   expect(await observe(method, path)).toEqual(intended);
 });
+
+const rootsRights = ["operator:write", "acl:write"];
+/** Without ACLs, the routes of tokens do not exist. */
+const rowsWithoutAcls = rows.filter(([, path]) => !path.startsWith("/v1/acl/"));
+
+test.each(rowsWithoutAcls)(
+  "without ACLs, %s %s is root's if it needs a right over the fabric",
+  async (method, path, { required }) => {
+    const api = await guardedApi();
+    const { acl: _, ...server } = api.options.server ?? expect.unreachable();
+    const handle = createApi({
+      ...api.options,
+      server: { ...server, openAccess: { isOpen: false, note() {} } },
+    });
+    const sendAs = (sender: (request: ApiRequest) => ApiRequest) =>
+      send(
+        { ...api, call: callerOf((request) => handle(sender(request))) },
+        "",
+        method,
+        path,
+        api.entries.web,
+      );
+    const isRoots = required.some((right) => rootsRights.includes(right));
+    // The snapshot for a restore is read as root.
+    const user = await sendAs((request) =>
+      method === "PUT" && request.method === "GET" ? fromNode(request) : fromPort(fromNode(request)),
+    );
+    expect(user.isRefused, user.text).toBe(isRoots);
+    if (!isRoots) return;
+    expect(user.hasEffect).toBe(false);
+    expect((await sendAs(fromNode)).isRefused).toBe(false);
+  },
+);

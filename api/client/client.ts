@@ -57,8 +57,6 @@ export interface ApiClientOptions {
   readonly scope?: string;
   /** Called for each response that lacks entries because of the token's rights. */
   readonly onFiltered?: () => void;
-  /** Called for each response of a socket that granted more rights than the token has. */
-  readonly onTokenIgnored?: () => void;
   /** The variable of Consul that named the address. It may be meant for Consul itself, which then gets no request. */
   readonly addressVariable?: string;
 }
@@ -71,7 +69,6 @@ export class ApiClient {
   readonly #isStale: boolean;
   readonly #scope: string;
   readonly #onFiltered: (() => void) | undefined;
-  readonly #onTokenIgnored: (() => void) | undefined;
   readonly #addressVariable: string | undefined;
   #isHeddle = false;
 
@@ -83,7 +80,6 @@ export class ApiClient {
     this.#isStale = options.stale ?? false;
     this.#scope = options.scope ?? "";
     this.#onFiltered = options.onFiltered;
-    this.#onTokenIgnored = options.onTokenIgnored;
     this.#addressVariable = options.addressVariable;
   }
 
@@ -308,7 +304,6 @@ export class ApiClient {
         response.on("end", () => {
           clearTimeout(timer);
           if (response.headers["x-consul-results-filtered-by-acls"] === "true") this.#onFiltered?.();
-          if (response.headers["x-heddle-token-ignored"] === "true") this.#onTokenIgnored?.();
           resolve({
             status: response.statusCode ?? 0,
             headers: response.headers,

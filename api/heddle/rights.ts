@@ -20,7 +20,9 @@ const rule = z.strictObject({
 
 const rightsShape = z
   .strictObject({
-    enabled: z.boolean().describe("False if ACLs are off: tokens are ignored, and every request is allowed."),
+    enabled: z
+      .boolean()
+      .describe("False if ACLs are off: tokens are ignored, and only root changes the fabric."),
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
     rules: z.array(rule).readonly(),
@@ -33,6 +35,11 @@ const rightsShape = z
       })
       .exactOptional()
       .describe("All rights of a tenant's token that is restricted. It replaces `rules` and `tenant`."),
+    nodeRules: z
+      .array(rule)
+      .readonly()
+      .exactOptional()
+      .describe("Only for the anonymous token: the rules that a node without a token adds for its DNS."),
     expiresAtMs: z.number().exactOptional().describe("Unix time in milliseconds at which the token expires."),
     createdAtMs: z
       .number()

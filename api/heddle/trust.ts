@@ -175,7 +175,9 @@ export function trustOperations(
       summary:
         "Returns a complete backup of the fabric, including its secrets. Only on a server's local socket.",
       answers: { 200: { description: "The archive.", mediaType: "application/x-gzip" } },
-      handle: async () => {
+      handle: async (call) => {
+        // The backup has every token.
+        call.rights().assert("acl", "", "write");
         const { revision, records } = await known(backend, "save a complete backup").backup();
         const about = {
           datacenter,

@@ -7,6 +7,7 @@ import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 import { table } from "../table.ts";
+import { policyFor } from "./acl-clients.ts";
 import {
   fieldLines,
   findNamed,
@@ -22,6 +23,7 @@ interface TokenOptions extends GrantOptions {
   readonly secret?: string;
   readonly local?: boolean;
   readonly ttl?: string;
+  readonly for?: string;
 }
 
 type ListOptions = RemoteOptions &
@@ -42,14 +44,19 @@ export async function bootstrap(secret: string | undefined, options: RemoteOptio
 
 export async function create(options: TokenOptions): Promise<void> {
   const { accessor, secret, ttl, local = false } = options;
-  const token = await connect(options).json<Token>("PUT", "/v1/acl/token", {
+  const client = connect(options);
+  const ofClient = options.for !== undefined && {
+    description: options.description ?? options.for,
+    policy: [...(options.policy || []), await policyFor(client, options.for)],
+  };
+  const token = await client.json<Token>("PUT", "/v1/acl/token", {
     AccessorID: accessor,
     SecretID: secret,
     Local: local,
     ...(ttl !== undefined && { ExpirationTTL: `${duration("--ttl", ttl)}ms` }),
-    ...grantsOf(options),
+    ...grantsOf({ ...options, ...ofClient }),
   });
-  print(options, warnOf(token), () => shown(token));
+  print(options, warnOf(token), () => (ofClient ? token.SecretID : shown(token)));
 }
 
 export async function update(accessor: string, options: TokenOptions): Promise<void> {

@@ -19,7 +19,6 @@ import {
   type ServerPlace,
 } from "../../control/index.ts";
 import { isWildcard, loadMember, printHostPort, supportedListener } from "../../daemon/index.ts";
-import { anonymousTokenId } from "../../registry/index.ts";
 import { type BesideConsul, besideConsul, controlPort } from "../setup/beside-consul.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { dockerDnsOption } from "../setup/docker-engine.ts";
@@ -39,7 +38,6 @@ import {
 } from "../setup/resources.ts";
 import { assertNoRestorePending } from "../setup/restoration.ts";
 import { refused, type Settings } from "../setup/settings.ts";
-import type { Grants } from "./acl-fields.ts";
 
 interface InitOptions extends SetupOptions {
   readonly defaultPool?: readonly string[];
@@ -49,8 +47,6 @@ export const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
 const serverTokenSpec = { role: "server", uses: 2, ttlMs: joinTokenSpec.ttlMs } as const;
 /** A repeated command prints the same join token while it is valid for this long. */
 const joinTokenLeftMinMs = 3600_000;
-const anonymousPath = `/v1/acl/token/${anonymousTokenId}`;
-const dnsTemplate = "builtin/dns";
 
 export async function init(given: InitOptions): Promise<void> {
   const machine = await observeMachine("init");
@@ -75,8 +71,6 @@ export async function init(given: InitOptions): Promise<void> {
   const noEtcd = await (await loadMember()).findEtcd().then(() => undefined, messageOf);
   // A command that is repeated every day must not keep a token with full control alive.
   const needsServerToken = noEtcd === undefined && !machine.hasStore;
-  // The request fails while a changed key `acl` waits for the restart.
-  const hasDnsRights = isRunning && (await anonymous(client).then(mayReadNames, () => false));
   const isDrawn =
     !machine.hasStore && !options.defaultPool && machine.settings.value("default-pool") === undefined;
   await carryOut(
@@ -85,7 +79,7 @@ export async function init(given: InitOptions): Promise<void> {
       desired,
       changes: [
         ...consul.changes,
-        ...planInit(machine, desired, { hasDnsRights, hasJoinToken: token !== undefined, needsServerToken }),
+        ...planInit(machine, desired, { hasJoinToken: token !== undefined, needsServerToken }),
       ],
       uses: [
         ...portsOf(desired),
@@ -101,7 +95,6 @@ export async function init(given: InitOptions): Promise<void> {
       apply: {
         consul: consul.save,
         secret: () => writePrivate(adminTokenPath, `${randomUUID()}\n`),
-        acl: () => grantNames(client),
         async token() {
           token = await client.createToken(joinTokenSpec);
           writePrivate(tokenPath, `${token.token}\n`);
@@ -236,20 +229,4 @@ export async function keptToken(client: ApiClient, path: string): Promise<NewJoi
   if (!listed || listed.expiresAtMs - Date.now() < joinTokenLeftMinMs) return undefined;
   const [signing] = (await client.authorityStatus()).authorities;
   return signing?.fingerprint === fingerprint ? { ...listed, token } : undefined;
-}
-
-function anonymous(client: ApiClient): Promise<Grants> {
-  return client.json("GET", anonymousPath);
-}
-
-function mayReadNames({ TemplatedPolicies = [] }: Grants): boolean {
-  return TemplatedPolicies.some(({ TemplateName }) => TemplateName === dnsTemplate);
-}
-
-/** Keeps the other rights of the anonymous token. */
-async function grantNames(client: ApiClient): Promise<void> {
-  const current = await anonymous(client);
-  if (mayReadNames(current)) return;
-  const TemplatedPolicies = [...(current.TemplatedPolicies ?? []), { TemplateName: dnsTemplate }];
-  await client.send("PUT", anonymousPath, JSON.stringify({ ...current, TemplatedPolicies }));
 }

@@ -345,6 +345,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     aclToken: new LiveSetting(aclTokenOption(flags)),
     ...(docker !== false && { docker }),
     ...(flags.dockerTags && { dockerTags: flags.dockerTags }),
+    ...(flags.registratorVariables && { registratorVariables: true }),
     ...(dockerPluginDir !== undefined && { dockerPluginDir }),
     dockerGraceMs: wholeNumber("--docker-grace", flags.dockerGrace, 1, 3600) * 1000,
     http: parseHostPort("--http", flags.http),

@@ -35,10 +35,15 @@ function defineTokens(acl: Command): void {
       "create",
       "create a token",
       "heddle acl token create --policy web",
+      "heddle acl token create --for traefik",
       "heddle acl token create --role deploy --ttl 8h",
       "heddle acl token create --service-identity web --description 'web servers'",
     ),
   )
+    .option(
+      "--for <program>",
+      "allow only the reads of traefik, prometheus, consul-template or consul-template:KEY-PREFIX, and print only the secret",
+    )
     .option("--accessor <uuid>", "accessor ID, the public name of the token (default: a new one)")
     .option("--secret <uuid>", "secret that clients send (default: a new one)")
     .option("--role <name...>", "names of roles")

@@ -255,6 +255,10 @@ export function agentOptions(command: Command): Command {
       ).choices(["traefik"]),
     )
     .option(
+      "--registrator-variables",
+      "also register containers by the variables of Registrator that they were started with, such as SERVICE_NAME",
+    )
+    .option(
       "--docker-plugin-dir <dir>",
       "directory in which Docker Engines look for heddle.sock (default: /run/docker/plugins, if the host has an engine)",
     )

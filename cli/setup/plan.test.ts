@@ -29,7 +29,6 @@ const fresh: State = {
   certified: undefined,
   hasAdminToken: false,
   hasBackup: false,
-  hasDnsRights: false,
   hasJoinToken: false,
   roles: [],
   units: {},
@@ -67,7 +66,6 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
       enable: { units: { ...now.units, [target]: running }, ...(target.endsWith(".service") && process) },
       restart: process,
       start: { hasBackup: true },
-      acl: { hasDnsRights: true },
       token: { hasJoinToken: true },
       "server-token": { needsServerToken: false },
       admission: { isInvited: true },
@@ -85,15 +83,7 @@ const setUpBy = (command: SetupCommand) => changed(command, fresh, plan(command,
 const kinds = (changes: readonly Change[]) => changes.map(({ kind }) => kind);
 
 test("init writes its files before it starts anything, and makes the first backup last", () => {
-  expect(kinds(plan("init", fresh))).toEqual([
-    "secret",
-    "settings",
-    "enable",
-    "acl",
-    "token",
-    "enable",
-    "start",
-  ]);
+  expect(kinds(plan("init", fresh))).toEqual(["secret", "settings", "enable", "token", "enable", "start"]);
 });
 
 test("join gets the certificate before it writes a setting", () => {
@@ -162,12 +152,6 @@ test("init refuses a machine on which join was killed", () => {
 
 test("init writes no new admin token after the operator has deleted the file", () => {
   expect(plan("init", { ...setUpBy("init"), hasAdminToken: false })).toEqual([]);
-});
-
-test("init gives the anonymous token no rights if the agent has a token of its own", () => {
-  expect(
-    kinds(plan("init", { ...fresh, settings: settingsOf("acl-token-file: /dns.token\n") })),
-  ).not.toContain("acl");
 });
 
 test("join makes a node of a removed server, and deletes its member last", () => {

@@ -59,7 +59,6 @@ export interface Change {
     | "enable"
     | "restart"
     | "start"
-    | "acl"
     | "token"
     | "server-token"
     | "admission"
@@ -144,7 +143,6 @@ export function assertUnchanged(
 
 /** The records that an earlier run has created in the store. None is known while the server is not running. */
 export interface StoreFacts {
-  readonly hasDnsRights: boolean;
   readonly hasJoinToken: boolean;
   /** False without a program of etcd. */
   readonly needsServerToken?: boolean;
@@ -160,17 +158,6 @@ export function planInit(machine: Machine, desired: Settings, store: StoreFacts)
       summary: "write the ACL token that has all rights",
     });
   changes.push(...startWith("init", machine, desired));
-  const usesAnonymous =
-    (desired.value("acl") ?? "off") !== "off" &&
-    desired.value("acl-token-file") === undefined &&
-    // The anonymous token keeps the rights that it has in Consul.
-    desired.value("beside-consul") === undefined;
-  if (usesAnonymous && !store.hasDnsRights)
-    changes.push({
-      kind: "acl",
-      target: "anonymous ACL token",
-      summary: "let it read services and nodes, which DNS needs",
-    });
   if (!store.hasJoinToken)
     changes.push({
       kind: "token",

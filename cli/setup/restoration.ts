@@ -69,7 +69,7 @@ export function planRestore(
   { file }: Backup,
   hasJoinToken: boolean,
 ): readonly Change[] {
-  const changes = planInit({ ...machine, hasStore: true }, desired, { hasDnsRights: true, hasJoinToken });
+  const changes = planInit({ ...machine, hasStore: true }, desired, { hasJoinToken });
   if (machine.hasStore) return changes;
   const store: Change = {
     kind: "store",

@@ -173,6 +173,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly docker?: string;
   /** The proxy whose labels become the tags of services. */
   readonly dockerTags?: "traefik";
+  /** True if the variables `SERVICE_…` of containers register services. */
+  readonly registratorVariables?: boolean;
   /** Directory in which engines look for `heddle.sock`; default: /run/docker/plugins on a host with an engine. */
   readonly dockerPluginDir?: string;
   /** How long an object must be missing at the engine before it is removed. */

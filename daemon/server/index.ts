@@ -3,6 +3,7 @@
  * exports only types, and values of modules that every server loads anyway.
  */
 
+export { aclModeKey } from "./acl.ts";
 export type { BackupRecord } from "./backups/backup-log.ts";
 export { examineBackups } from "./backups/examine-backups.ts";
 export { backupsPart } from "./backups/part.ts";

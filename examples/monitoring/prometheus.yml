@@ -11,5 +11,7 @@ scrape_configs:
     metrics_path: /v1/agent/metrics
     params:
       format: [prometheus]
+    # With ACLs, write the output of `heddle acl token create --for prometheus` to this file.
+    # authorization: { credentials_file: /etc/prometheus/heddle.token }
     static_configs:
       - targets: ["127.0.0.1:8500"]

@@ -24,11 +24,13 @@ import {
   type EngineChange,
   type EngineClient,
   endpointRef,
+  ImageRequests,
   markProcess,
   ownServersIn,
   Registrar,
   seenBy,
 } from "../../plugins/index.ts";
+import type { Store } from "../../store/index.ts";
 import { bridgeAddresses } from "./bridge-addresses.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
@@ -60,13 +62,18 @@ export interface ContainersOptions {
   readonly elsewhere: Surroundings["elsewhere"];
   readonly holders: Surroundings["holders"];
   readonly isInternal: (network: string) => boolean;
+  readonly journal: Store;
+  readonly readsVariables: boolean;
+  readonly isOpen: () => boolean;
   readonly copiesTraefikLabels: boolean;
   readonly checkScopeOf: CheckAccess["scopeOf"];
   readonly view: () => FabricView;
   readonly log: Log;
 }
 
-export interface FollowedContainers extends Pick<Registrar, "replan">, Required<TenantHooks> {
+export interface FollowedContainers
+  extends Pick<Registrar, "replan" | "ignoredRequests">,
+    Required<TenantHooks> {
   running(): readonly ContainerFacts[];
   isConnected(): boolean;
   rows(): readonly ComponentStatus[];
@@ -100,6 +107,9 @@ export async function followContainers(
       return nodeAddress();
     },
     clock,
+    images: new ImageRequests(engine, options.journal, "docker"),
+    readsVariables: options.readsVariables,
+    isOpen: options.isOpen,
     copiesTraefikLabels: options.copiesTraefikLabels,
     isInternal: options.isInternal,
     known: options.view,
@@ -164,6 +174,7 @@ export async function followContainers(
     ...(differences?.(containers, surroundings) ?? []),
   ];
   return {
+    ignoredRequests: () => registrar.ignoredRequests(),
     replan: () => registrar.replan(),
     async tenantProblems(owners) {
       const all = registrar.containers();
@@ -241,5 +252,8 @@ function containersComponent(registrar: Registrar): ComponentStatus {
     status.withPublicVariables.length > 0
       ? `; every node can read the SERVICE_ variables of ${someOf(status.withPublicVariables)} as metadata, which the label heddle.service=NAME prevents`
       : "";
-  return statusRow("docker", flaws, { lead: `${socketPath}: ${counted}${variables}`, details });
+  return statusRow("docker", flaws, {
+    lead: `${socketPath}: ${counted}${variables}${status.ignored}`,
+    details,
+  });
 }

@@ -4,7 +4,7 @@
  */
 
 import { join } from "node:path";
-import type { ComponentStatus } from "../../api/index.ts";
+import { type ComponentStatus, fromNodeHeaders } from "../../api/index.ts";
 import { addressCount, cidrContainsCidr, hostCidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
@@ -174,7 +174,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
 
 function fabricPlan({ dataplane, client, fabric, ...options }: DockerNetworkOptions): FabricPlan {
   const change = async (method: string, target: string, body: object | undefined, signal: AbortSignal) => {
-    const headers = { "content-type": "application/json" };
+    const headers = { "content-type": "application/json", ...fromNodeHeaders };
     const bytes = Buffer.from(body === undefined ? "" : JSON.stringify(body));
     const response = await client.http.whole({ method, target, headers, body: bytes }, { signal });
     if (response.status >= 300) throw refusalOf(response.body);

@@ -17,6 +17,7 @@ import {
 import { dockerSocket } from "../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } from "../../plugins/index.ts";
+import { openServicesPart } from "../open-access/agent/part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
@@ -94,6 +95,7 @@ export const registrarPart = agentPart({
     journal: journalPart,
     dnsService: dnsPart,
     tenants: tenantServicesPart,
+    open: openServicesPart,
   },
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
@@ -161,6 +163,9 @@ export const registrarPart = agentPart({
           return [];
         },
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
+        journal: needed.journal,
+        readsVariables: options.registratorVariables ?? false,
+        isOpen: needed.open.isOpen,
         copiesTraefikLabels: options.dockerTags === "traefik",
         checkScopeOf: () => options.containerChecks ?? "own",
         view: () => dataplane.view,
@@ -170,6 +175,7 @@ export const registrarPart = agentPart({
     );
     const { rows, isConnected, running, replan, tenantProblems } = containers;
     teardown.add("tenants of containers", needed.tenants.onChange(replan));
+    needed.open.add(containers);
     // The view may have changed while the registrar started.
     replan();
     return {

@@ -3,9 +3,18 @@ import { existsSync, realpathSync } from "node:fs";
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { AgentContext, Dataplane, Owners, TenantProblem } from "../../daemon/agent/index.ts";
-import { EngineClient, isOfPodman, podmanEngineId, Registrar, seenBy } from "../../plugins/index.ts";
+import {
+  EngineClient,
+  ImageRequests,
+  isOfPodman,
+  podmanEngineId,
+  Registrar,
+  seenBy,
+} from "../../plugins/index.ts";
 import { containerNameKind } from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
 import { bridgeAddresses } from "../docker/bridge-addresses.ts";
+import type { OpenServices } from "../open-access/agent/part.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
 import { type PodmanFacts, podmanRows, podmanTenantProblems } from "./podman-rows.ts";
 
@@ -16,6 +25,8 @@ interface Needed {
   readonly nodeAddress: () => Ip;
   readonly registry: AgentBackend;
   readonly dataplane: Dataplane;
+  readonly journal: Store;
+  readonly access: OpenServices;
   readonly onTenants: (listener: () => void) => void;
   readonly policies: Pick<NodePolicies, "all">;
 }
@@ -65,12 +76,16 @@ export class NodePodman {
         return nodeAddress();
       },
       clock,
+      images: new ImageRequests(engine, needed.journal, "podman"),
+      readsVariables: options.registratorVariables ?? false,
+      isOpen: needed.access.isOpen,
       copiesTraefikLabels: options.dockerTags === "traefik",
       known: () => dataplane.view,
       checkAccess: { scopeOf: () => options.containerChecks ?? "own" },
       isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
       log: (level, message, details) => log[level](details, `podman: ${message}`),
     });
+    needed.access.add(this.#registrar);
     needed.onTenants(() => this.#registrar?.replan());
   }
 

@@ -2,12 +2,14 @@
 import {
   agentPart,
   dataplanePart,
+  journalPart,
   nodePart,
   registrationsPart,
   tenantServicesPart,
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { isOfPodman } from "../../plugins/index.ts";
+import { openServicesPart } from "../open-access/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import type { NodePodman } from "./node-podman.ts";
 
@@ -20,8 +22,10 @@ export const podmanPart = agentPart({
     dataplane: dataplanePart,
     policies: policyPart,
     tenants: tenantServicesPart,
+    journal: journalPart,
+    access: openServicesPart,
   },
-  async open(context, { node, underlay, registrations, dataplane, policies, tenants }) {
+  async open(context, { node, underlay, registrations, dataplane, policies, tenants, journal, access }) {
     const registry = registrations.backend;
     let opened: Promise<NodePodman> | undefined;
     let podman: NodePodman | undefined;
@@ -39,6 +43,8 @@ export const podmanPart = agentPart({
         registry,
         dataplane,
         policies,
+        journal,
+        access,
         onTenants: tenants.onChange,
       };
       opened = import("./node-podman.ts").then(

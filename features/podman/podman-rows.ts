@@ -23,6 +23,7 @@ export interface PodmanFacts {
   readonly services: number;
   /** Absent if this part registers nothing. */
   readonly registrar?: Pick<ReturnType<Registrar["status"]>, "engine" | "problems"> & {
+    readonly ignored?: string;
     readonly running: readonly Pick<ContainerFacts, "name" | "labels" | "sharesNetworkOf">[];
   };
 }
@@ -35,7 +36,7 @@ export function podmanRows(facts: PodmanFacts): readonly ComponentStatus[] {
   const problems = [labelProblems, memberProblems, serviceProblems, nameProblems].flatMap((find) =>
     find(facts).slice(0, problemsPerKindMax),
   );
-  const lead = `${count(containers, "container or pod", "containers and pods")}, ${count(services, "service")}`;
+  const lead = `${count(containers, "container or pod", "containers and pods")}, ${count(services, "service")}${facts.registrar?.ignored ?? ""}`;
   return [statusRow("podman", problems, { lead, details: { containers, services } })];
 }
 

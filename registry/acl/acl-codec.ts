@@ -9,6 +9,11 @@ import { type AclKind, type AclRecords, bindTypes } from "./acl-model.ts";
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
 
+/** Holds the rights of DNS on a node without a token. A missing key means `anonymous`. */
+export const dnsRightsKey = "acl/dns-rights";
+/** `own` adds `builtin/dns` to the rights of the anonymous token. */
+export type DnsRights = "own" | "anonymous";
+
 interface Layout<Content> {
   /** Prefix of the records, by id. */
   readonly prefix: string;
@@ -33,6 +38,7 @@ export const layouts: { readonly [Kind in AclKind]: Layout<AclRecords[Kind]> } =
 /** Prefixes of the keys that the registry keeps in memory. */
 export const aclPrefixes = [
   bootstrapKey,
+  dnsRightsKey,
   tenantsPrefix,
   ...Object.values(layouts).map(({ prefix }) => prefix),
 ];

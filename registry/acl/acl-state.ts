@@ -2,7 +2,7 @@
 
 import { readTenant, type Tenants, tenantsPrefix } from "../../base/tenancy/index.ts";
 import type { StoreItem } from "../../store/index.ts";
-import { bootstrapKey, decodeAcl, layouts, recordKey } from "./acl-codec.ts";
+import { bootstrapKey, decodeAcl, dnsRightsKey, layouts, recordKey } from "./acl-codec.ts";
 import { type AclEntry, type AclKind, anonymousToken, builtinPolicies } from "./acl-model.ts";
 
 export interface AclTableReads<Entry> {
@@ -20,6 +20,8 @@ export interface AclReads extends AclTables {
   /** Increases with each change. */
   readonly version: number;
   readonly isBootstrapped: boolean;
+  /** Whether DNS has the rights of `builtin/dns` without a token. */
+  readonly hasDnsOwnRights: boolean;
   /** The same object until a tenant changes. */
   readonly tenants: Tenants;
   /** Returns the revision of the record with this store key; 0 if there is none. */
@@ -32,6 +34,7 @@ export class AclState implements AclReads {
   readonly roles = new AclTable("roles");
   readonly authMethods = new AclTable("authMethods");
   readonly bindingRules = new AclTable("bindingRules");
+  hasDnsOwnRights = false;
   /** Revisions by store key. */
   readonly #stored = new Map<string, number>();
   readonly #mark: () => void;
@@ -59,6 +62,7 @@ export class AclState implements AclReads {
     const tenant = item.key.startsWith(tenantsPrefix) && readTenant(item.key, item.value);
     if (tenant) this.#tenants = new Map(this.#tenants).set(tenant.name, tenant);
     if (this.#tableOf(item.key)?.put(item) === false) return false;
+    if (item.key === dnsRightsKey) this.hasDnsOwnRights = Buffer.from(item.value).toString() === "own";
     this.#stored.set(item.key, item.modRevision);
     this.#changed();
     return true;
@@ -67,6 +71,7 @@ export class AclState implements AclReads {
   delete(key: string): void {
     if (!this.#stored.delete(key)) return;
     this.#tableOf(key)?.delete(key);
+    if (key === dnsRightsKey) this.hasDnsOwnRights = false;
     if (key.startsWith(tenantsPrefix))
       this.#tenants = new Map([...this.#tenants].filter(([name]) => tenantsPrefix + name !== key));
     this.#changed();

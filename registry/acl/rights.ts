@@ -40,6 +40,8 @@ export interface RightsSpec {
   readonly tenant?: string;
   /** Replaces `rules` and the rules of `tenant`. */
   readonly narrowed?: NarrowedRights;
+  /** Only of the anonymous token: the rules that a node adds for its DNS, its alias checks and its root. */
+  readonly nodeRules?: readonly Rule[];
   readonly expiresAtMs?: number;
   /** Only with `expiresAtMs`. */
   readonly createdAtMs?: number;
@@ -65,6 +67,7 @@ export class Rights {
   #tenants: TenantNames | undefined;
   #tenantOfNode: ((node: string) => string | undefined) | undefined;
   #confined: Rights | undefined;
+  #ofNode: Rights | undefined;
 
   constructor(spec: RightsSpec, basis?: readonly Compare[]) {
     this.spec = spec;
@@ -92,7 +95,20 @@ export class Rights {
 
   /** False while ACLs are off. */
   get isAnonymous(): boolean {
-    return this.spec.accessor === "" && this !== allRights;
+    return this.spec.accessor === "" && !this.isUnfiltered;
+  }
+
+  /** Whether the catalog and the keys need no check, entry by entry. */
+  get isUnfiltered(): boolean {
+    return this === allRights || this === rightsWithoutAcls;
+  }
+
+  /** The rights of a node that has no token, if these are the anonymous token's. */
+  get ofNode(): Rights {
+    const { nodeRules, ...spec } = this.spec;
+    if (!nodeRules) return this;
+    this.#ofNode ??= new Rights({ ...spec, rules: [...spec.rules, ...nodeRules] }, this.basis);
+    return this.#ofNode;
   }
 
   /** Whether tenants are hidden. A response must then not even tell that it leaves something out. */
@@ -169,6 +185,7 @@ export class Rights {
 
   /** Uses Consul's wording, which clients match. */
   denied(resource: Resource, name: string, required: Access, cause?: string): FabricError {
+    if (this === rightsWithoutAcls) return onlyForRoot(resource, required);
     const {
       tenant,
       spec: { accessor },
@@ -215,11 +232,26 @@ export class Rights {
   }
 }
 
-/** Rights of every client when ACLs are disabled. */
+/** Rights of root, who sends no token to a local socket. */
 export const allRights = new Rights({
   accessor: "",
   defaultAccess: "write",
   rules: [{ resource: "acl", match: "exact", name: "", access: "write" }],
 });
+
+/** Rights of all other clients while ACLs are off: the keys and the catalog, but no change of the fabric. */
+export const rightsWithoutAcls = new Rights({
+  accessor: "",
+  defaultAccess: "write",
+  rules: [{ resource: "operator", match: "exact", name: "", access: "read" }],
+});
+
+function onlyForRoot(resource: Resource, wanted: Access): FabricError {
+  return new FabricError(
+    "REGISTRY_PERMISSION_DENIED",
+    `Permission denied: without ACLs, only root has '${resource}:${wanted}'; run \`heddle\` as root without --http and CONSUL_HTTP_ADDR, or use its Unix socket`,
+    { details: { accessor: "", resource, name: "", wanted } },
+  );
+}
 
 export const noRights = new Rights({ accessor: "", defaultAccess: "deny", rules: [] });

@@ -15,6 +15,8 @@ export interface PolicyTemplate {
   readonly names?: RegExp;
 }
 
+export const dnsTemplate = "builtin/dns";
+
 const write = (resource: string, name: string) => `${resource} "${name}" { policy = "write" }\n`;
 const readAll = (...resources: string[]) =>
   resources.map((resource) => `${resource}_prefix "" { policy = "read" }\n`).join("");
@@ -34,7 +36,7 @@ export const policyTemplates: ReadonlyMap<string, PolicyTemplate> = new Map(
       rules: write("node", "{{.Name}}") + readAll("service"),
       names: /^[a-z0-9]([a-z0-9\-_.]{0,254}[a-z0-9])?$/i,
     },
-    "builtin/dns": {
+    [dnsTemplate]: {
       description: "Resolves all services, nodes and prepared queries",
       rules: readAll("node", "service", "query"),
     },

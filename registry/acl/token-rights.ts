@@ -26,7 +26,7 @@ import {
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { hasExpired, Rights, unknownSecret } from "./rights.ts";
-import { syntheticPolicies } from "./templates.ts";
+import { dnsTemplate, policyTemplate, syntheticPolicies } from "./templates.ts";
 import { tenantRights } from "./tenant-rights.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
 
@@ -86,6 +86,8 @@ export class TokenRights {
     const holder = {
       accessor: id === anonymousTokenId ? "" : id,
       ...(expiresAtMs !== undefined && { expiresAtMs, createdAtMs }),
+      ...(id === anonymousTokenId &&
+        this.#acl.hasDnsOwnRights && { nodeRules: parseRules(policyTemplate(dnsTemplate).rules) }),
     };
     const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {

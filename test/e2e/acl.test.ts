@@ -57,6 +57,11 @@ async function token(name: string): Promise<{ readonly SecretID: string; readonl
   return JSON.parse(body);
 }
 
+async function setToken(kind: string, Token: string): Promise<void> {
+  for (const host of [h1, h2])
+    expect(await statusOf(host, "PUT", `/v1/agent/token/${kind}`, root, { Token })).toBe(200);
+}
+
 describe("two hosts that deny by default", () => {
   test("report the labels of a node's containers only to a token that may read that node", async () => {
     await policy("labels", 'operator = "read"\nnode "h1" { policy = "read" }');
@@ -67,7 +72,7 @@ describe("two hosts that deny by default", () => {
       .toEqual([{ node: "h2", reason: "labels are missing: the token lacks node:read" }]);
   });
 
-  test("hide existing data, over HTTP and in DNS", async () => {
+  test("hide existing data over HTTP, and in DNS if its token may not read them", async () => {
     for (const host of [h1, h2]) {
       await waitFor(`${host.name} to refuse`, async () => {
         return (await statusOf(host, "GET", "/v1/agent/self", "")) === 403 || undefined;
@@ -76,6 +81,8 @@ describe("two hosts that deny by default", () => {
       expect((await cluster.http(host, "GET", "/v1/health/service/web")).body).toBe("[]");
       expect(await statusOf(host, "PUT", "/v1/kv/a", "", "x")).toBe(403);
     }
+    await cluster.resolves("web.service.consul", ["10.1.1.1"]);
+    await setToken("dns", "anonymous");
     await cluster.resolves("web.service.consul", []);
     await cluster.resolves("h2.node.consul", []);
     expect(h2.tryRun(h2.heddle("ipam", "show")), "root sees the node's own part").toMatchObject({
@@ -122,26 +129,23 @@ describe("two hosts that deny by default", () => {
   });
 
   test("keep the DNS token, the default token and the recovery token of an agent apart", async () => {
-    const set = async (kind: string, Token: string) => {
-      for (const host of [h1, h2])
-        expect(await statusOf(host, "PUT", `/v1/agent/token/${kind}`, root, { Token })).toBe(200);
-    };
     const statuses = (secret: string) =>
       Promise.all(["agent/self", "acl/tokens"].map((path) => statusOf(h2, "GET", `/v1/${path}`, secret)));
-    await set("dns", root);
+    await setToken("dns", root);
     await cluster.resolves("web.service.consul", ["10.1.1.1"]);
     expect(await statuses("")).toEqual([403, 403]);
-    await set("default", root);
-    await set("dns", "anonymous");
+    await setToken("default", root);
+    await setToken("dns", "anonymous");
     await cluster.resolves("web.service.consul", []);
     expect(await statuses("")).toEqual([200, 200]);
-    await set("agent_recovery", "rescue");
+    await setToken("agent_recovery", "rescue");
     expect(await statuses("rescue")).toEqual([200, 403]);
-    for (const kind of ["default", "dns", "agent_recovery"]) await set(kind, "");
+    for (const kind of ["default", "dns", "agent_recovery"]) await setToken(kind, "");
     for (const secret of ["", "rescue"]) expect(await statuses(secret)).toEqual([403, 403]);
   });
 
-  test("immediately serve in DNS the names that the anonymous token may read", async () => {
+  test("immediately serve in DNS the names that its token may read", async () => {
+    await setToken("dns", "anonymous");
     await policy("names", 'service "web" { policy = "read" } node_prefix "" { policy = "read" }');
     const path = bearing(`/v1/acl/token/${anonymous}`, root);
     expect((await cluster.http(h1, "PUT", path, { Policies: [{ Name: "names" }] })).status).toBe(200);

@@ -125,17 +125,23 @@ describe.each(["a rule", "the default"])("a token to which %s denies a service",
   });
 });
 
-test("a command says that the server's socket ignores a narrow token, and its advice makes the token count", () => {
-  const list = (token: string, ...flags: readonly string[]) =>
-    host.tryRun(["env", `HEDDLE_TOKEN=${token}`, ...host.heddle("service", "ls", ...flags)]);
+test("a token that a command sends to the server's socket applies", () => {
+  const run = (token: string, ...command: readonly string[]) =>
+    host.tryRun(["env", `HEDDLE_TOKEN=${token}`, ...host.heddle(...command)]);
   const narrow = tokens.get("a rule") ?? "";
-  const { stdout, stderr } = list(narrow);
-  expect(stdout).toContain("payroll");
-  expect(stderr).toMatch(/^heddle: the token was ignored.* --http .* http:\/\/127\.0\.0\.1:8500\n$/);
-  const advised = list(narrow, "--http", "http://127.0.0.1:8500");
-  expect(advised.stdout, advised.stderr).toContain("web");
-  expect(advised.stdout + advised.stderr).not.toMatch(/payroll|ignored/);
-  expect(list(root).stderr).toBe("");
+  for (const flags of [[], ["--http", "http://127.0.0.1:8500"]]) {
+    const { stdout, stderr } = run(narrow, "service", "ls", ...flags);
+    expect(stdout, stderr).toContain("web");
+    expect(stdout + stderr).not.toContain("payroll");
+  }
+  for (const command of ["kv rm any", "acl token create --policy global-management"])
+    expect(run(narrow, ...command.split(" ")).stderr).toContain("Permission denied");
+  expect(run("unknown", "service", "ls").stderr).toContain("ACL not found");
+  for (const token of [root, ""])
+    expect(run(token, "service", "ls")).toMatchObject({
+      stdout: expect.stringContaining("payroll"),
+      stderr: "",
+    });
 });
 
 test("a tenant traces from its own containers, and another tenant's are outside of the fabric", async () => {

@@ -14,7 +14,7 @@ const host = lab.addHost("h1", 1);
 const engine = new Engine(host);
 const fabric = new Fabric(host);
 const engineOptions = ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
-const agentOptions = [...engineOptions, "--docker-tags", "traefik"];
+const agentOptions = [...engineOptions, "--docker-tags", "traefik", "--registrator-variables"];
 
 beforeAll(async () => {
   await engine.start();
@@ -110,6 +110,31 @@ test("the catalog lacks private variables, the output of a HEALTHCHECK and addre
   await until("named", [":8083"]);
   await expect.poll(published).toEqual([]);
   expect(status().summary).not.toContain("SERVICE_");
+});
+
+test("the labels and variables of an image register nothing, unless the container adopts them", async () => {
+  container("base");
+  const settings = [
+    "ENV SERVICE_NAME=api SERVICE_TAGS=brought",
+    "LABEL heddle.meta.zone=brought traefik.enable=true",
+  ];
+  engine.docker("commit", ...settings.flatMap((each) => ["-c", each]), "base", "vendor");
+  const run = (name: string, ...options: readonly string[]) =>
+    engine.docker("run", "-d", "--name", name, "--stop-timeout", "1", ...options, "vendor");
+  run("plain", "-p", "8081:80");
+  run("labelled", "-p", "8082:80", ...web);
+  run("adopting", "-p", "8083:80", "-l", "heddle.from-image=true");
+  await Promise.all([until("web", [":8082"]), until("api", [":8083"])]);
+  const published = () =>
+    Object.values(services()).map((each) => [each.Port, /brought|traefik/.test(JSON.stringify(each))]);
+  expect(published().sort()).toEqual([
+    [8082, false],
+    [8083, true],
+  ]);
+  expect(status()).toMatchObject({
+    state: "ok",
+    summary: expect.stringContaining("images of labelled, plain need the label heddle.from-image=true"),
+  });
 });
 
 test("Traefik's labels in a network of Heddle are a problem until a provider can use them", async () => {

@@ -41,7 +41,8 @@ afterAll(() => lab.dispose());
 
 test("alias checks see only the nodes that the agent's token may read", async () => {
   http(h1, "/v1/acl/policy", { Name: "shown", Rules: 'node "shown" { policy = "read" }' });
-  http(h1, "/v1/acl/token/00000000-0000-0000-0000-000000000002", { Policies: [{ Name: "shown" }] });
+  const { SecretID } = JSON.parse(http(h1, "/v1/acl/token", { Policies: [{ Name: "shown" }] }));
+  for (const host of [h1, h2]) http(host, "/v1/agent/token/default", { Token: SecretID });
   for (const Node of ["shown", "hidden"]) {
     http(h1, "/v1/catalog/register", {
       Node,
@@ -57,6 +58,59 @@ test("alias checks see only the nodes that the agent's token may read", async ()
         shown: { Output: expect.stringContaining("disk of shown") },
         hidden: { Status: "critical", Output: expect.stringContaining("may not read it") },
       });
+  for (const host of [h1, h2]) {
+    http(host, "/v1/agent/token/default", { Token: "" });
+    http(host, "/v1/agent/check/register", { Name: "later", AliasNode: "later" });
+  }
+  http(h1, "/v1/catalog/register", {
+    Node: "later",
+    Address: "10.9.9.8",
+    Check: { Name: "disk", Output: "full" },
+  });
+  for (const host of [h1, h2])
+    await expect
+      .poll(() => JSON.parse(http(host, "/v1/agent/checks")).later.Output, {
+        timeout: 15_000,
+        message: "without a token, they have the rights of DNS",
+      })
+      .toContain("full");
+});
+
+test("without a token, DNS and root find a service, and other users of a node do not", async () => {
+  http(h1, "/v1/agent/service/register", { Name: "orders", Address: "10.9.9.7", Tags: ["private"] });
+  for (const host of [h1, h2]) {
+    await expect
+      .poll(() => host.run(["dig", "+short", "-p", "8600", "@127.0.0.1", "orders.service.consul"]).trim())
+      .toBe("10.9.9.7");
+    expect(host.run(host.heddle("service", "ls"))).toContain("orders");
+    for (const path of ["health/service/orders", "catalog/services", "agent/services"])
+      for (const header of ["Accept: */*", "X-Heddle-From-Node: true"])
+        expect(host.run(["curl", "-s", "-H", header, `127.0.0.1:8500/v1/${path}`])).toMatch(/^(\[]|{})$/);
+  }
+});
+
+test("a token for a known program reads what that program needs, and writes nothing, also at root's sockets", () => {
+  http(h1, "/v1/kv/app/a", 1);
+  http(h1, "/v1/kv/other", 1);
+  const readable = (program: string) => {
+    const token = h1.run(h1.heddle("acl", "token", "create", "--for", program)).trim();
+    const curl = (...args: readonly string[]) =>
+      h2.tryRun(["curl", "-sf", "--oauth2-bearer", token, ...args]);
+    expect(curl("127.0.0.1:8500/v1/health/service/orders").stdout).toContain("private");
+    for (const host of [h1, h2])
+      for (const command of ["kv rm app/a", "register intruder --port 80"])
+        expect(
+          host.tryRun(host.heddle(...command.split(" ")), { env: { HEDDLE_TOKEN: token } }).stderr,
+        ).toContain("Permission denied");
+    const paths = ["agent/self", "agent/metrics", "kv/app/a", "kv/other"];
+    return paths.filter((path) => curl(`127.0.0.1:8500/v1/${path}`).status === 0);
+  };
+  expect(readable("traefik")).toEqual([]);
+  expect(readable("prometheus")).toEqual(["agent/self", "agent/metrics"]);
+  expect(readable("consul-template:app/")).toEqual(["kv/app/a"]);
+  expect(h1.tryRun(h1.heddle("acl", "token", "create", "--for", "traefik:app/")).stderr).toContain(
+    "expected",
+  );
 });
 
 test("a key with control characters is listed as one printable line", () => {

@@ -189,7 +189,7 @@ export class ProductionFabric extends LabFabric {
     return [...(isServer ? ["--server", `${address}:8502`] : []), "--join-token", token];
   }
 
-  /** `heddle init` gives the anonymous token these rights, by which DNS answers. */
+  /** Lets tests read the catalog without a token. The DNS of the previous release needs these rights too. */
   #letEverybodyReadNames(): void {
     const rights = JSON.stringify({ TemplatedPolicies: [{ TemplateName: "builtin/dns" }] });
     const url = `http://127.0.0.1:8500/v1/acl/token/${anonymousTokenId}`;

@@ -8,7 +8,7 @@ export const twins = [
   { tenant: "genomics", pool: "10.62.0.0/16", other: "physics" },
 ] as const;
 
-/** Gives the anonymous token the rights by which DNS answers, as `heddle init` does. */
+/** Opens the catalog to the anonymous token, which must still see nothing of a tenant. */
 export function letEverybodyReadNames(host: Host, token: string): void {
   const rights = JSON.stringify({ TemplatedPolicies: [{ TemplateName: "builtin/dns" }] });
   const url = `http://127.0.0.1:8500/v1/acl/token/${anonymousTokenId}`;

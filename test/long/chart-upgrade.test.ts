@@ -71,6 +71,8 @@ test("helm upgrade, helm rollback and the finish lose no packet", async () => {
   expect(run([...kubectl, "sh", "-c", "echo /var/lib/heddle/before-*"])).toMatch(/\d+Z\.backup/);
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
   expect(await release.key("node1", "kept")).toBe("green");
+  const read = ["curl", "-s", "--noproxy", "*", "127.0.0.1:8500/v1/kv/kept?raw"];
+  expect(host.run(read), "the release keeps its ACLs off").toBe("green");
   await pings.flows();
   await pings.stop();
   expect(pings.missing).toEqual([]);

@@ -143,6 +143,13 @@ async function fabricIsWell(podCount = 3): Promise<void> {
     expect(heddlePods().filter(isReady)).toHaveLength(podCount),
   );
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
+  const curl = ["curl", "-s", "--noproxy", "*", "-X", "PUT"];
+  for (const path of ["kv/open", "acl/bootstrap"])
+    await eventually(`${path} to need a token`, () =>
+      expect(cluster.node("node1").host.run([...curl, `127.0.0.1:8500/v1/${path}`])).toContain(
+        "Permission denied",
+      ),
+    );
 }
 
 /** Lists what a pod network may leave on a node. Link-local addresses change with each boot. */

@@ -186,11 +186,12 @@ test("init changes nothing in a dry run, without root, or with a key of another 
 test("init continues after it was killed, and then has nothing more to change", () => {
   killedAtSystemctl("init");
   const first = setUp("init");
-  expect(first.changes.map(({ kind }) => kind)).toEqual(["enable", "acl", "token", "enable", "start"]);
+  expect(first.changes.map(({ kind }) => kind)).toEqual(["enable", "token", "enable", "start"]);
   expect(setUp("init")).toMatchObject({ changes: [], join: first.join, doctor: { obstacles: [] } });
   expect(readFileSync(settingsFile, "utf8")).toMatch(/^zone: b\n/);
   expect(readdirSync(inMachine("var/lib/heddle-backup")).join()).toContain(".snapshot");
   expect(host.run(["dig", "+short", "@127.0.0.1", "-p8600", "debian.node.consul"]).trim()).toBe(host.address);
+  expect(host.run(["curl", "-s", "http://127.0.0.1:8500/v1/catalog/nodes"])).toBe("[]");
   for (const path of ["kv/a", "acl/bootstrap"])
     expect(host.run(["curl", "-si", "-XPUT", `http://127.0.0.1:8500/v1/${path}`])).toMatch(/^HTTP\S+ 403/);
   expect(refusal("token", "create", "--role", "server")).toMatch(

@@ -107,7 +107,7 @@ const rows = `
 /v1/heddle/authority | GET | operator:read | - | no no yes no
 /v1/heddle/authority/reset | POST | operator:write | - | no no yes no
 /v1/heddle/authority/rotation | POST | operator:write | - | no no yes no
-/v1/heddle/backup | GET | operator:write | - | no no yes no
+/v1/heddle/backup | GET | acl:write operator:write | - | no no no no
 /v1/heddle/backups | POST DELETE | operator:write | - | no no yes no
 /v1/heddle/peers | GET | operator:read | - | no no yes yes
 /v1/heddle/peers | POST | operator:write | - | no no yes yes

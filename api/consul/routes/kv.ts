@@ -4,13 +4,7 @@
  */
 
 import { FabricError } from "../../../base/errors/index.ts";
-import {
-  allRights,
-  canonicalUuid,
-  type KvEntry,
-  type KvPutOptions,
-  registryLimits,
-} from "../../../registry/index.ts";
+import { canonicalUuid, type KvEntry, type KvPutOptions, registryLimits } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, type ReadContext } from "../../blocking/blocking.ts";
 import { jsonList, jsonTextList } from "../../blocking/json-list.ts";
@@ -86,7 +80,7 @@ async function write(context: ReadContext, call: Call, valueBytesMax: number): P
     ...(query.has("acquire") && { acquire: canonicalUuid(query.get("acquire")) }),
     ...(query.has("release") && { release: canonicalUuid(query.get("release")) }),
   };
-  if (!context.registry.isAlwaysCurrent && call.rights() !== allRights) {
+  if (!context.registry.isAlwaysCurrent && !call.rights().isUnfiltered) {
     if (await putOnCondition(context, call, key, options)) return json(call, true);
     await context.registry.barrier();
   }

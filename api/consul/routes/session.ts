@@ -2,13 +2,7 @@
  * `/v1/session/…`: sessions, which lock keys. For an unknown session, reads return an empty list, and only `renew`
  * returns 404.
  */
-import {
-  allRights,
-  canonicalUuid,
-  livenessCheckId,
-  type SessionEntry,
-  type Topic,
-} from "../../../registry/index.ts";
+import { canonicalUuid, livenessCheckId, type SessionEntry, type Topic } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import type { SelfInfo } from "../../agent/agent-backend.ts";
 import { blockingRead, type ReadContext } from "../../blocking/blocking.ts";
@@ -27,7 +21,7 @@ export function sessionRoutes(context: ReadContext, self: SelfInfo): readonly Ro
     const spec = readSession(bodyOf(call), self.node, [livenessCheckId]);
     if (!registry.isAlwaysCurrent) {
       // Saves the confirmation, because the store compares the records of the rights in the write itself.
-      const onlyIf = call.rights() === allRights ? [] : call.rights().basis;
+      const onlyIf = call.rights().isUnfiltered ? [] : call.rights().basis;
       const id = onlyIf && (await context.writes(call).createSessionIf(spec, onlyIf));
       if (id !== undefined) return json(call, { ID: id });
       await registry.barrier();

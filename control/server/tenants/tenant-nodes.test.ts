@@ -1,4 +1,5 @@
 /** What a server gives to the node of a tenant, and takes from it, over real connections. */
+
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
@@ -17,6 +18,7 @@ import {
   type ControlClientOptions,
   controlBlockSource,
 } from "../../index.ts";
+import type { ServiceViewItem } from "../../view-items.ts";
 
 const members = peerGroupService("00000000000000aa");
 
@@ -138,6 +140,22 @@ test("its views have nothing of another tenant, and follow changes", async () =>
   await register("physics-db", "10.1.0.2");
   await put(`${tenantsPrefix}chemistry`, {});
   await expect.poll(() => [own.items.size, adopted.items.size]).toEqual([1, 0]);
+});
+
+test("it gets only the tags and metadata of the operator's instances that DNS needs", async () => {
+  const { node, writer } = await open();
+  await writer.upsertNode(nodeRecord("n1"));
+  const whole = { tags: ["v1.2", "users=admin:hash"], meta: { hook: "secret", "heddle-subset": "2" } };
+  await writer.registerService(service("n1", "web", { address: "10.3.0.2", ...whole }));
+  await writer.registerService(service("n1", "physics-web", { address: "10.1.0.2", ...whole }));
+  const [p1, n2] = [await node("p1", "physics"), await node("n2")];
+  const seen = async (by: typeof p1, name: string) => {
+    const [item] = (await by.view(`service/${name}`)).items.values();
+    const { tags, meta } = (item as ServiceViewItem).service;
+    return { tags, meta };
+  };
+  expect(await seen(p1, "web")).toEqual({ tags: ["v1.2"], meta: { "heddle-subset": "2" } });
+  expect([await seen(p1, "physics-web"), await seen(n2, "web")]).toEqual([whole, whole]);
 });
 
 test("it asks only the machines of its tenant, and gets no report on public addresses", async () => {

@@ -11,6 +11,7 @@ import { bgpPeersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import {
   heldNamesPrefix,
+  isInternal,
   networkPoliciesPrefix,
   parseContainerService,
   publicAddressPrefix,
@@ -37,7 +38,25 @@ export function visibleItem(
   json: string,
 ): string | undefined {
   if (prefix === fabricView) return fabricItem(scope, key, json);
-  return isHidden(scope, prefix, rest, key, json) ? undefined : json;
+  if (isHidden(scope, prefix, rest, key, json)) return undefined;
+  return ["service/", "query/", datacenterViews.remote].includes(prefix) ? instanceForDns(scope, json) : json;
+}
+
+/** The metadata that DNS reads, and the tags that a name can ask for. */
+const metaOfDns = /^(?:heddle-|framework$|protocol$)/;
+const tagOfDns = /^[\w.-]+$/;
+
+/** Reduces an instance of the operator to what the tenant could learn from DNS. Its other tags and metadata may be secrets. */
+function instanceForDns(scope: MachineView, json: string): string {
+  const item = JSON.parse(json) as Partial<ServiceViewItem>;
+  if (typeof item.service !== "object" || isInternal(item.service) || scope.ownsName(item.service.name))
+    return json;
+  const { proxy: _, tags = [], meta = {}, ...service } = item.service;
+  const kept = Object.entries(meta).filter(([key]) => metaOfDns.test(key));
+  return JSON.stringify({
+    ...item,
+    service: { ...service, tags: tags.filter((tag) => tagOfDns.test(tag)), meta: Object.fromEntries(kept) },
+  });
 }
 
 /** Takes the name of a service, of a query, or of a container's record. */

@@ -91,12 +91,15 @@ export class NodeRights {
     this.#options = options;
   }
 
-  /** Rights of the agent's own token. While they are unknown, a promise that may reject with API_NO_SERVER. */
+  /** Rights of DNS. While they are unknown, a promise that may reject with API_NO_SERVER. */
   get own(): Rights | Promise<Rights> {
-    return this.#beside?.own ?? this.#own ?? this.#first(this.#options.ownToken.current);
+    const { ownToken } = this.#options;
+    const ofNode = (rights: Rights) => (ownToken.current === "" ? rights.ofNode : rights);
+    const known = this.known;
+    return known ? ofNode(known) : this.#first(ownToken.current).then(ofNode);
   }
 
-  /** Like `own`, without waiting. */
+  /** The rights of the token alone, without waiting. */
   get known(): Rights | undefined {
     return this.#beside?.own ?? this.#own;
   }

@@ -168,7 +168,7 @@ export const httpPart = agentPart({
     };
     let further = await listen((address) => address, sockets, teardown);
     return {
-      api: handlers.tcp,
+      api: handlers.own,
       listenAlso: (addressFor) =>
         startOrUnwind(async (own) => {
           further = await listen(addressFor, [], own);

@@ -6,7 +6,6 @@
 import {
   type ApiRequest,
   type ApiResponse,
-  everybody,
   type FabricProblem,
   type FabricStatus,
   type RightsSource,
@@ -23,6 +22,7 @@ import {
   type ForwardedResponse,
   forwardWithoutSession,
 } from "../../../control/index.ts";
+import { allRights } from "../../../registry/index.ts";
 import { headersOf } from "../../process/http/forwarding.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { PartsView } from "../../process/part.ts";
@@ -39,7 +39,6 @@ export interface AskingNode {
   readonly trust: AgentTrust | undefined;
   readonly datacenter: string;
   readonly ownToken: string;
-  /** `everybody` on the agent's socket. */
   readonly rightsOf: RightsSource;
   readonly clock: Clock;
   readonly parts: Pick<PartsView<unknown>, "status">;
@@ -52,7 +51,7 @@ export interface AskingNode {
 export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<ApiResponse> {
   const response = await firstResponse(node, request);
   const lacksToken =
-    response?.status === 403 && node.rightsOf === everybody && secretOfRequest(request) === "";
+    response?.status === 403 && secretOfRequest(request) === "" && (await node.rightsOf("")) === allRights;
   if (response && !lacksToken) {
     if (response.status !== 200 || !lacksSession(node)) return response;
     const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;

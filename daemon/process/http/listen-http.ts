@@ -5,21 +5,20 @@ import { join } from "node:path";
 import {
   type ApiHandler,
   type ApiOptions,
-  everybody,
+  fromNode,
+  fromPort,
   guardHost,
   guardPosts,
   HttpServer,
   type Leave,
   lazyApi,
   ResponseTimes,
-  type ServerAcl,
-  secretOfRequest,
+  rightsAtSocket,
   type TrustBackend,
   withPage,
 } from "../../../api/index.ts";
 import { isLoopback } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
-import { isFabricError } from "../../../base/errors/index.ts";
 import { noteLimited } from "../../../base/queue/index.ts";
 import { covers, type HostPort, requireLoopback } from "../host-port.ts";
 import { apiSockets, type ServerOptions } from "../options.ts";
@@ -28,21 +27,20 @@ import type { FabricIssuer } from "./fabric-issuer.ts";
 import { type Listener, SharedPorts } from "./shared-ports.ts";
 import { keepTickShape } from "./tick-shape.ts";
 
-/** These routes act on the token itself. */
-const aboutToken = /^\/v1\/acl\/(?:token\/self|logout)\b/;
-
 export interface ApiHandlers {
   readonly tcp: ApiHandler;
   /** Handler for the Unix socket, which only its owner may use. */
   readonly socket: ApiHandler;
+  /** Handler for the agent's own requests, which have the rights of its DNS. */
+  readonly own: ApiHandler;
   /** Request durations of all listeners. */
   readonly times: ResponseTimes;
   readonly onLimited: (client: string) => void;
 }
 
 /**
- * The socket requires no token, because its users can already access the store's file or control the node. On a server
- * it also manages which nodes may join. Requests that an agent forwards are authorized by its server as usual.
+ * The socket requires no token, but one that is sent applies. On a server the socket also manages which nodes may join.
+ * Requests that an agent forwards are authorized by its server.
  */
 export function apiHandlers(
   options: ApiOptions,
@@ -52,15 +50,20 @@ export function apiHandlers(
   const { server, local } = options;
   const times = new ResponseTimes();
   const measured = { ...options, meters: [...(options.meters ?? []), () => [times.read()]] };
-  const owned = { ...measured, rightsOf: everybody, ...(local && leave && { local: { ...local, leave } }) };
+  const owned = {
+    ...measured,
+    rightsOf: rightsAtSocket(options),
+    ...(local && leave && { local: { ...local, leave } }),
+  };
+  const api = lazyApi(measured);
+  const tcp = withPage(api, options.clock);
+  const socket = lazyApi(server && trust ? { ...owned, server: { ...server, trust } } : owned);
   return {
     times,
     onLimited: noteLimited(options.clock, "HTTP connections"),
-    tcp: withPage(lazyApi(measured), options.clock),
-    socket: notingIgnoredToken(
-      lazyApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
-      server?.acl,
-    ),
+    tcp: (request) => tcp(fromPort(request)),
+    socket: (request) => socket(fromNode(request)),
+    own: (request) => api(fromNode(request)),
   };
 }
 
@@ -160,31 +163,4 @@ export async function listenHttp(
       },
     }),
   );
-}
-
-/**
- * A server's socket grants all rights, whatever token a request has. An operator who tries a narrow token there would conclude
- * that the token may do everything, so the response says that the token was ignored.
- */
-function notingIgnoredToken(handle: ApiHandler, acl: ServerAcl | undefined): ApiHandler {
-  if (!acl) return handle;
-  return (request) => {
-    const secret = secretOfRequest(request);
-    if (secret === "" || aboutToken.test(request.target) || managesTokens(acl, secret))
-      return handle(request);
-    return handle(request).then((response) => ({
-      ...response,
-      headers: { ...response.headers, "X-Heddle-Token-Ignored": "true" },
-    }));
-  };
-}
-
-/** Such a token can grant itself every right, so the socket gives it nothing more. */
-function managesTokens({ rights }: ServerAcl, secret: string): boolean {
-  try {
-    return rights.of(secret).allows("acl", "", "write");
-  } catch (error) {
-    if (isFabricError(error)) return false;
-    throw error;
-  }
 }

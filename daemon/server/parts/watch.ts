@@ -74,7 +74,10 @@ export const serverWatchPart = serverPart({
       },
       clock,
       rows: () => parts.status("report"),
-      reportToAgents: (json) => {
+      reportToAgents: (report) => {
+        const json = JSON.stringify(
+          Object.assign(report, ...parts.hooks.map((hooks) => hooks.forAgents?.())),
+        );
         for (const hooks of parts.hooks) hooks.reportToAgents?.(json);
       },
     });

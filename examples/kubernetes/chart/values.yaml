@@ -34,6 +34,7 @@ etcd:
   tlsSecret: ""
 
 # Further keys of docs/reference/configuration.md, for servers and agents.
+# A new fabric has ACLs that deny, unless you set `acl: "off"` here. An existing one keeps its mode.
 config: {}
 
 server:

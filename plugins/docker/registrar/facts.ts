@@ -70,6 +70,8 @@ export interface ContainerFacts {
   readonly health?: { readonly status: Health; readonly output: string };
   readonly labels: Readonly<Record<string, string>>;
   readonly environment: Readonly<Record<string, string>>;
+  /** The digests of the settings for services that its image brought (requests.ts). */
+  readonly fromImage?: readonly string[];
   readonly exposed: readonly Port[];
   readonly published: readonly PublishedPort[];
   /** The ports of `--publish`. In the fabric's networks, Docker omits them from `published`. */
@@ -260,6 +262,11 @@ export function isIpv6Only({ attachments }: Pick<ContainerFacts, "attachments">)
   return addresses.length > 0 && addresses.every((ip) => familyOf(ip) === 6);
 }
 
+/** Returns the ID of a container's image. */
+export function imageIdIn(inspection: unknown): string {
+  return z.object({ Image: text }).safeParse(inspection).data?.Image ?? "";
+}
+
 /** Returns the own name servers of a container, which need not run. */
 export function ownServersIn(inspection: unknown): readonly string[] {
   return inspectionSchema.pick({ HostConfig: true }).safeParse(inspection).data?.HostConfig.Dns ?? [];
@@ -314,7 +321,7 @@ function linkOf(link: string): NonNullable<Attachment["links"]> {
   return name && alias && alias !== name ? [{ alias, name }] : [];
 }
 
-function environmentOf(variables: readonly string[]): Record<string, string> {
+export function environmentOf(variables: readonly string[]): Record<string, string> {
   return Object.fromEntries(
     variables.flatMap((each) => {
       const at = each.indexOf("=");

@@ -9,7 +9,7 @@
  *   heddle.meta.zone=eu         SERVICE_ZONE=eu
  *
  * Names with `heddle.` are valid in labels only. Registrator's names are valid in labels and in the
- * environment, and labels take precedence. If both schemes set a field, Heddle's applies. Other modules
+ * environment, and labels take precedence; requests.ts has removed those that do not count. If both schemes set a field, Heddle's applies. Other modules
  * interpret the values.
  *
  * Applications have variables named `SERVICE_…` too, and keep secrets in them, whereas every node can read the catalog.
@@ -132,8 +132,8 @@ function readHeddle(table: FieldTable, name: string, value: string): boolean {
     table.set(undefined, "name", value);
     return true;
   }
-  // It concerns the status, and no service.
-  if (name === "accept") return true;
+  // These are no fields of a service.
+  if (name === "accept" || name === "from-image") return true;
   const [, spec, rest] = /^service\.([^.]+)(?:\.(.+))?$/.exec(name) ?? [];
   if (spec === undefined) return setKnown(table, undefined, name, value);
   const [port] = portOf(spec);

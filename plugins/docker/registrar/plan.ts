@@ -51,6 +51,8 @@ export interface PlanOptions {
   readonly servicesMax: number;
   /** True if the labels of Traefik make a container a service. */
   readonly copiesTraefikLabels?: boolean | undefined;
+  /** Returns the container without the labels and variables that do not count. Absent: all count. */
+  readonly requested?: ((container: ContainerFacts) => ContainerFacts) | undefined;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: ((network: string) => boolean) | undefined;
   readonly checkAccess?: CheckAccess | undefined;
@@ -83,7 +85,7 @@ export interface Plan {
 export function planContainer(container: ContainerFacts, planOptions: PlanOptions): Plan {
   const { known, checkAccess } = planOptions;
   const [tenant] = tenantsOf(container, known?.tenancy);
-  const whole = inSharedNetwork(container);
+  const whole = inSharedNetwork(planOptions.requested?.(container) ?? container);
   const facts = known && tenant ? withinTenant(whole, tenant, known.tenancy) : whole;
   const options: ServiceOptions = {
     ...planOptions,

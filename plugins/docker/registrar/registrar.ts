@@ -20,13 +20,21 @@ import type { CheckAccess } from "./check-scope.ts";
 import { type KnownNetworks, tenantsOf } from "./container-tenant.ts";
 import { unroutedContainers } from "./docker-provider.ts";
 import { EffectQueue } from "./effect-queue.ts";
-import { type ContainerFacts, markHostOnly, readFacts } from "./facts.ts";
+import { type ContainerFacts, imageIdIn, markHostOnly, readFacts } from "./facts.ts";
 import { publishesVariables } from "./fields.ts";
+import type { ImageRequests } from "./image-requests.ts";
 import { Inspections } from "./inspections.ts";
 import { type RegistrarLimits, registrarLimits } from "./limits.ts";
 import { ownedServices } from "./owned.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
 import { findProcesses, isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
+import {
+  asRequested,
+  describeIgnored,
+  type IgnoredRequests,
+  ignoredRequests,
+  requestDigests,
+} from "./requests.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
 
 /** `networks`: the list of networks may have changed. `members`: a container was removed, or has joined or left a network. */
@@ -57,6 +65,10 @@ export interface RegistrarOptions {
   readonly onNetwork?: (id?: string) => void;
   /** Also called with `networks` when a session is established, because events may have been missed. */
   readonly onChange?: (change: EngineChange) => void;
+  readonly images: Pick<ImageRequests, "of">;
+  readonly readsVariables: boolean;
+  /** Returns true while all settings count, as in the previous release. Call `replan` when it has changed. */
+  readonly isOpen: () => boolean;
   readonly copiesTraefikLabels?: boolean;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: (network: string) => boolean;
@@ -85,6 +97,8 @@ export interface RegistrarStatus {
   readonly unrouted: Advice | undefined;
   /** Containers with a service whose metadata comes from their variables. */
   readonly withPublicVariables: readonly string[];
+  /** Names the containers with settings that do not count; "" if there are none. */
+  readonly ignored: string;
 }
 
 export class Registrar {
@@ -178,7 +192,18 @@ export class Registrar {
     return [...this.#state.containers.values()].flatMap(({ facts }) => facts ?? []);
   }
 
+  /** Returns the containers with settings that count only while `isOpen`. */
+  ignoredRequests(): IgnoredRequests {
+    const { readsVariables, copiesTraefikLabels: readsTraefik = false } = this.#options;
+    return ignoredRequests(this.containers(), { readsVariables, readsTraefik });
+  }
+
+  #requested(facts: ContainerFacts): ContainerFacts {
+    return this.#options.isOpen() ? facts : asRequested(facts, this.#options.readsVariables);
+  }
+
   status(): RegistrarStatus {
+    const requested = this.containers().map((facts) => this.#requested(facts));
     const all = [...this.#state.containers].flatMap(([id, { facts, problems }]) =>
       problems.map((fault) => ({
         container: facts?.name ?? id.slice(0, 12),
@@ -198,8 +223,9 @@ export class Registrar {
       registrations: this.#state.registered.size,
       problems: all.slice(0, this.#limits.problemsShownMax),
       problemCount: all.length,
-      unrouted: unroutedContainers(this.containers(), this.#options.copiesTraefikLabels ?? false),
-      withPublicVariables: this.containers()
+      unrouted: unroutedContainers(requested, this.#options.copiesTraefikLabels ?? false),
+      ignored: this.#options.isOpen() ? "" : describeIgnored(this.ignoredRequests()),
+      withPublicVariables: requested
         .filter(({ labels, environment }) => publishesVariables(labels, environment))
         .map(({ name }) => name),
     };
@@ -289,13 +315,27 @@ export class Registrar {
   async #read(id: string, hops = this.#limits.sharedNetworkHopsMax): Promise<ContainerFacts | undefined> {
     const { engine, networkOf, bridgeAddresses } = this.#options;
     const { signal } = this.#stopped;
-    const facts = readFacts(await engine.inspect(id, signal), networkOf, this.#limits);
+    const inspection = await engine.inspect(id, signal);
+    const read = readFacts(inspection, networkOf, this.#limits);
+    const facts = read && (await this.#withImage(read, imageIdIn(inspection)));
     if (facts?.attachments[0] && endpointsOf(facts).length > 1 && markProcess(facts.pid, facts.id))
       await this.#options.onSeveralNetworks?.(facts);
     if (!facts?.sharesNetworkOf || hops === 0)
       return facts && markHostOnly(facts, this.#options.nodeAddress, () => bridgeAddresses(signal));
     const next = await this.#read(facts.sharesNetworkOf, hops - 1);
     return next ? { ...facts, networkOwner: next.networkOwner ?? next } : facts;
+  }
+
+  /** Without the image, nothing shows which settings are the user's. A container that has a service keeps it then. */
+  async #withImage(facts: ContainerFacts, image: string): Promise<ContainerFacts> {
+    const own = requestDigests(facts);
+    if (own.length === 0) return facts;
+    const { images, registry } = this.#options;
+    const services = () => ownedServices(registry.services().filter(({ kind }) => kind === ""));
+    const fromImage =
+      (await images.of(image, this.#stopped.signal)) ??
+      (services().some(({ containerId }) => containerId === facts.id) ? [] : own);
+    return { ...facts, fromImage };
   }
 
   #inspected(id: string, read: ContainerFacts | undefined): void {
@@ -316,6 +356,7 @@ export class Registrar {
       engineId: this.#engineId,
       containersMax,
       servicesMax,
+      requested: (facts) => this.#requested(facts),
       copiesTraefikLabels,
       isInternal,
       checkAccess,

@@ -64,7 +64,7 @@ const introduction = `Every process serves its metrics at \`/v1/agent/metrics\`:
 [examples/monitoring](../../examples/monitoring) has a configuration for Prometheus, alert rules, and a dashboard to import into Grafana.
 
 - **Other hosts** need [\`--https\`](../operations/certificates.md#https) and \`scheme: https\`, because plain HTTP listens on loopback.
-- **With [ACLs](../guides/acl.md)**, Prometheus needs a token with \`agent = "read"\` in \`authorization: { credentials: … }\`.
+- **With [ACLs](../guides/acl.md)**, Prometheus needs the token of \`heddle acl token create --for prometheus\` in \`authorization: { credentials: … }\`.
 - **In JSON**, names have dots: \`heddle.dns.dropped.total\`. Counters and samples start with the process, and not every ten seconds as in Consul.
 - **Names that begin with \`consul\`** have the same meaning as in Consul.
 - **Names that begin with \`heddle_etcd\`** exist only on servers that [run etcd](../guides/setup.md#three-servers).

@@ -1,0 +1,44 @@
+/** Serves a fabric of the previous release as that release did, and tells which clients rely on it. */
+import { anonymousSecret } from "../../registry/index.ts";
+import { clientAddressHeader } from "../http/origin.ts";
+import { type ApiHandler, type ApiRequest, pathOf } from "../http/request.ts";
+import { sourceOf } from "../http/request-client.ts";
+import { secretOfRequest } from "./access.ts";
+import { fromNode } from "./senders.ts";
+
+/** A client without a token `reads` the catalog under ACLs, or `changes` the fabric without them. */
+export type OpenUse = "reads" | "changes";
+
+/** Present on a server that gives only root all rights while ACLs are off. */
+export interface OpenAccess {
+  /** True until the upgrade is finished. */
+  readonly isOpen: boolean;
+  note(use: OpenUse, client: string): void;
+}
+
+const catalogPaths =
+  /^\/v1\/(?:catalog\/(?!datacenters)|health\/|query|coordinate\/n|agent\/(?:members|service|checks|health)|heddle\/(?:watch\/(?!kv)|discover|checks))/;
+
+export function withOpenAccess(handle: ApiHandler, access: OpenAccess, hasAcls: boolean): ApiHandler {
+  const note = (use: OpenUse, request: ApiRequest) => {
+    // The previous release does not mark root's requests. They have no address.
+    const address = request.node === undefined ? request.remote : request.headers[clientAddressHeader];
+    if (address) access.note(use, sourceOf(request));
+  };
+  const reading: ApiHandler = (request) => {
+    const isAnonymous = ["", anonymousSecret].includes(secretOfRequest(request));
+    if (isAnonymous && request.method === "GET" && catalogPaths.test(pathOf(request.target)))
+      note("reads", request);
+    return handle(request);
+  };
+  // A refused request has had no effect, and its upload is still unread.
+  const changing: ApiHandler = async (request) => {
+    const response = await handle(request);
+    if (response.status !== 403 || !String(response.body).includes("without ACLs, only root"))
+      return response;
+    note("changes", request);
+    return handle(fromNode(request));
+  };
+  const open = hasAcls ? reading : changing;
+  return (request) => (access.isOpen ? open : handle)(request);
+}

@@ -1,0 +1,84 @@
+/**
+ * The rights of a request by its sender. A token that is sent applies. A request without one has more rights if it comes
+ * from a node itself, which is root at a local socket or the agent, than if it comes from a TCP port.
+ *
+ * Always holds: only a process of Heddle sets the header that marks such a request. Each TCP listener removes it, and a
+ * server ignores it in the requests of a tenant's machine.
+ */
+import { isFabricError } from "../../base/errors/index.ts";
+import { allRights, Rights, rightsWithoutAcls } from "../../registry/index.ts";
+import type { ApiOptions } from "../api-options.ts";
+import { type ApiRequest, changed } from "../http/request.ts";
+import { everybody, type RightsSource } from "./access.ts";
+
+const nodeHeader = "x-heddle-from-node";
+
+/** The headers of a request that the agent itself sends to its server. */
+export const fromNodeHeaders = { [nodeHeader]: "true" } as const;
+
+export function fromNode(request: ApiRequest): ApiRequest {
+  return changed(request, { headers: { ...request.headers, ...fromNodeHeaders } });
+}
+
+export function fromPort(request: ApiRequest): ApiRequest {
+  if (request.headers[nodeHeader] === undefined) return request;
+  return changed(request, { headers: { ...request.headers, [nodeHeader]: undefined } });
+}
+
+/** Root can still find out why no server responds, although its token cannot be checked then. */
+const uncheckedRights = new Rights({
+  accessor: "unchecked",
+  defaultAccess: "deny",
+  rules: [
+    { resource: "agent", match: "prefix", name: "", access: "read" },
+    { resource: "operator", match: "exact", name: "", access: "read" },
+  ],
+});
+
+/** Returns the rights at a local socket. Its owner needs no token, because it can already read the store or control the node. */
+export function rightsAtSocket({ rightsOf, server }: ApiOptions): RightsSource {
+  const acl = server?.acl;
+  const source = acl ? (rightsOf ?? ((secret: string) => acl.rights.of(secret))) : rightsOf;
+  if (!source || source === everybody) return everybody;
+  return (secret) => {
+    const rights = secret === "" ? allRights : source(secret);
+    if (!(rights instanceof Promise)) return rights;
+    return rights.catch((error: unknown) => {
+      if (isFabricError(error, "API_NO_SERVER")) return uncheckedRights;
+      throw error;
+    });
+  };
+}
+
+const withoutAcls = () => rightsWithoutAcls;
+
+/** Returns a function that gives the source of each request's rights. */
+export function rightsBySender({
+  rightsOf,
+  server,
+  tenants,
+}: ApiOptions): (request: ApiRequest) => RightsSource {
+  const acl = server?.acl;
+  const source = rightsOf ?? (acl ? (secret: string) => acl.rights.of(secret) : everybody);
+  const tenantOfNode = server && ((node: string) => server.registry.node(node)?.fabric?.tenant);
+  const isFromNode = ({ headers, node }: ApiRequest) =>
+    headers[nodeHeader] === "true" && (node === undefined || tenantOfNode?.(node) === undefined);
+  if (source === everybody)
+    return server?.openAccess
+      ? (request) => (isFromNode(request) ? everybody : withoutAcls)
+      : () => everybody;
+  const confine = (rights: Rights) => {
+    const known = server?.registry.tenancy.tenants ?? tenants?.();
+    return known ? rights.among(known, tenantOfNode) : rights;
+  };
+  const ofClient = mapped(source, confine);
+  const ofNode = mapped(source, (rights) => confine(rights.ofNode));
+  return (request) => (isFromNode(request) ? (secret) => (secret ? ofClient : ofNode)(secret) : ofClient);
+}
+
+function mapped(source: RightsSource, change: (rights: Rights) => Rights): RightsSource {
+  return (secret) => {
+    const rights = source(secret);
+    return rights instanceof Promise ? rights.then(change) : change(rights);
+  };
+}

@@ -1,0 +1,111 @@
+/**
+ * Closes what a fabric of the previous release grants without a token.
+ *
+ * Always holds: DNS resolves the same names before, during and after the migration. It gets its own rights before the anonymous
+ * token loses them, and only if that token had them.
+ */
+import type { ServerAcl } from "../../../api/index.ts";
+import type { Migration, NodeReports } from "../../../daemon/server/index.ts";
+import {
+  type AclWriter,
+  anonymousTokenId,
+  type DnsRights,
+  dnsRightsKey,
+  dnsTemplate,
+  type Grants,
+  type RegistryReads,
+} from "../../../registry/index.ts";
+import type { Store, Write } from "../../../store/index.ts";
+import { openServicesShape, openServicesShare } from "../shares.ts";
+import type { SeenClients } from "./seen-clients.ts";
+
+interface Fabric {
+  readonly store: Store;
+  readonly registry: RegistryReads;
+  readonly acl: ServerAcl | undefined;
+  /** Also works while ACLs are off. */
+  readonly writer: AclWriter;
+  readonly seen: SeenClients;
+  /** The rights of such a fabric's anonymous token are the operator's choice. */
+  isFromConsul(): Promise<boolean>;
+}
+
+/** The first decision stays, and only that one makes the further writes. @throws STORE_UNAVAILABLE */
+export async function decideDnsRights(
+  store: Store,
+  rights: DnsRights,
+  further: readonly Write[] = [],
+): Promise<void> {
+  await store.txn({
+    compare: [{ key: dnsRightsKey, exists: false }],
+    success: [{ op: "put", key: dnsRightsKey, value: Buffer.from(rights) }, ...further],
+  });
+}
+
+const isFromInit = ({ template, datacenters }: Grants["templates"][number]) =>
+  template === dnsTemplate && datacenters.length === 0;
+
+export function closeOpenAccess({ store, registry, acl, writer, seen, isFromConsul }: Fabric): Migration {
+  /** Returns the anonymous token, if it has the rights that `heddle init` gave it. */
+  const opened = async () => {
+    await registry.barrier();
+    const token = registry.acl.tokens.get(anonymousTokenId);
+    return token?.templates.some(isFromInit) && !(await isFromConsul()) ? token : undefined;
+  };
+  const clients = (all: readonly string[]) =>
+    all.length === 0 ? "No such client was seen." : `These clients were seen: ${all.join(", ")}.`;
+  return {
+    async plan() {
+      if (!acl)
+        return [
+          `Let only root's local sockets change the network and restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} To keep it open to every client, first restart the servers with \`--acl allow\`.`,
+        ];
+      const token = await opened();
+      if (!token || acl.defaultPolicy === "allow") return [];
+      const roles = token.roles.flatMap((id) => registry.acl.roles.get(id) ?? []);
+      if (roles.some(({ templates }) => templates.some(isFromInit))) return [];
+      const names = [...roles.map(({ name }) => name), "everybody"].join(" ");
+      return [
+        `Take ${dnsTemplate} from the anonymous token, so that reading services and nodes by HTTP needs a token; DNS keeps its rights. ${clients(await seen.list("reads"))} \`heddle acl token create --for\` prints a token for a client. To keep the catalog open, first run \`heddle acl role create --name everybody --templated-policy ${dnsTemplate} && heddle acl token update ${anonymousTokenId} --role ${names}\`.`,
+      ];
+    },
+    async apply() {
+      const token = await opened();
+      // A fabric that never had ACLs has not chosen any rights for DNS.
+      const isUndecided = !acl && !registry.acl.isBootstrapped;
+      await decideDnsRights(store, token || isUndecided ? "own" : "anonymous");
+      if (token) {
+        const { createIndex: _created, modifyIndex: _modified, ...record } = token;
+        const templates = token.templates.filter((use) => !isFromInit(use));
+        await writer.updateToken(token, { ...record, templates });
+      }
+      await seen.forget();
+    },
+  };
+}
+
+/** The agents apply this change themselves, when their servers report the new level. */
+export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeReports, "share">): Migration {
+  const sentence = (cause: "variables" | "images", describe: (containers: string) => string) => {
+    const containers = registry.nodes().flatMap(({ name }) => {
+      const names = reports.share(name, openServicesShare, openServicesShape)?.value[cause] ?? [];
+      return names.length > 0 ? `${names.join(", ")} on ${name}` : [];
+    });
+    return containers.length > 0 ? [describe(containers.join("; "))] : [];
+  };
+  return {
+    plan: async () => [
+      ...sentence(
+        "variables",
+        (containers) =>
+          `Ignore the SERVICE_ variables of these containers, which changes or removes their services: ${containers}. To keep them, first add \`registrator-variables: true\` to /etc/heddle/heddle.yaml on these nodes, and restart Heddle.`,
+      ),
+      ...sentence(
+        "images",
+        (containers) =>
+          `Ignore the labels and variables that these containers have from their images, which changes or removes their services: ${containers}. To keep them, first recreate each with the label \`heddle.from-image=true\`.`,
+      ),
+    ],
+    apply: async () => undefined,
+  };
+}

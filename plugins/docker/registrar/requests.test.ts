@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { MemoryStore } from "../../../store/index.ts";
+import { ImageRequests } from "./image-requests.ts";
+import { asRequested, ignoredRequests, requestDigests } from "./requests.ts";
+
+const image = {
+  labels: { "heddle.service": "api", "Traefik.enable": "true", SERVICE_TAGS: "a", app: "vendor" },
+  environment: { SERVICE_NAME: "api", PATH: "/bin" },
+};
+
+function started(labels = {}, environment = {}, from = image) {
+  return {
+    name: "c",
+    labels: { ...from.labels, ...labels },
+    environment: { ...from.environment, ...environment },
+    fromImage: requestDigests(from),
+  };
+}
+
+test("asRequested() drops the settings for services that the image brought, and keeps those of the user", () => {
+  const { labels, environment } = asRequested(
+    started({ "heddle.service": "web" }, { SERVICE_ID: "1" }),
+    true,
+  );
+  expect(labels).toEqual({ "heddle.service": "web", app: "vendor" });
+  expect(environment).toEqual({ SERVICE_ID: "1", PATH: "/bin" });
+});
+
+test("asRequested() keeps Registrator's variables only on request, apart from the one that prevents a service", () => {
+  const container = started({}, { SERVICE_NAME: "web", SERVICE_IGNORE: "1" });
+  expect(asRequested(container, false).environment).toEqual({ SERVICE_IGNORE: "1", PATH: "/bin" });
+});
+
+test("the user can adopt the settings of an image, and the image cannot do that itself", () => {
+  const adoption = { "heddle.from-image": "true" };
+  expect(asRequested(started(adoption), true)).toEqual(started(adoption));
+  const adopting = { ...image, labels: { ...image.labels, ...adoption } };
+  expect(asRequested(started({}, {}, adopting), true).labels).toEqual({ app: "vendor" });
+});
+
+test("ignoredRequests() names only the containers whose services differ", () => {
+  const containers = [
+    { ...started(), name: "brought" },
+    { name: "variable", labels: {}, environment: { SERVICE_NAME: "web" } },
+    { name: "no service", labels: {}, environment: { SERVICE_PORT: "80" } },
+    { name: "label", labels: { "heddle.service": "web" }, environment: {} },
+  ];
+  const ignored = (readsVariables: boolean) =>
+    ignoredRequests(containers, { readsVariables, readsTraefik: false });
+  expect(ignored(false)).toEqual({ variables: ["variable"], images: ["brought"] });
+  expect(ignored(true)).toEqual({ variables: [], images: ["brought"] });
+});
+
+test("an image that the engine has lost is still known after a restart", async () => {
+  const journal = new MemoryStore();
+  const of = (inspection: unknown, id: string) =>
+    new ImageRequests({ read: async () => inspection }, journal, "docker").of(id);
+  const digests = await of({ Config: { Labels: image.labels, Env: ["SERVICE_NAME=api"] } }, "one");
+  expect(digests).toEqual(requestDigests(image));
+  expect(await of(undefined, "one")).toEqual(digests);
+  expect(await of(undefined, "other")).toBeUndefined();
+});

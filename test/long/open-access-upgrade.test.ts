@@ -1,0 +1,137 @@
+/** What a fabric of the previous release grants without a token stays until the finish, whose dry run names its users. */
+import { expect, onTestFinished, test } from "vitest";
+import { anonymousTokenId } from "../../registry/index.ts";
+import { joined } from "../e2e/conditions.ts";
+import type { Background } from "../lab/command.ts";
+import { Engine, image } from "../lab/engine.ts";
+import { commandPoll } from "../lab/heddle.ts";
+import { Lab } from "../lab/lab.ts";
+import { askApi } from "../lab/local-api.ts";
+import { previous, programOf } from "../lab/releases.ts";
+import { startAgent, startServer } from "../lab/start.ts";
+
+/** Starts the server s1 and the agent h1 with the previous release. */
+async function openFabric(...serverOptions: readonly string[]) {
+  const lab = new Lab();
+  const [s1, h1] = [lab.addHost("s1", 1), lab.addHost("h1", 1)];
+  const engine = new Engine(h1);
+  onTestFinished(async () => {
+    await engine.stop();
+    await lab.dispose();
+  });
+  const program = programOf(previous);
+  let server: Background = await startServer(s1, { program, options: serverOptions });
+  const { token } = askApi<{ token: string }>(s1, "tokens", { body: {} });
+  const docker = ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
+  let agent = await startAgent(h1, { program, servers: [s1], token, options: docker });
+  await joined(h1);
+  const heddle = (...args: readonly string[]) => s1.run(s1.heddle(...args));
+  const curl = (path: string, ...more: readonly string[]) =>
+    h1.run(["curl", "-s", ...more, `127.0.0.1:8500/v1/${path}`]);
+  return {
+    h1,
+    engine,
+    heddle,
+    curl,
+    dig: (name: string) => h1.run(["dig", "+short", "-p8600", "@127.0.0.1", name]).trim(),
+    async restartServer(...options: readonly string[]) {
+      await server.stop();
+      server = await startServer(s1, { options });
+      await expect.poll(() => curl("status/leader")).toMatch(/^"/);
+    },
+    async restartAgent(...options: readonly string[]) {
+      await agent.stop();
+      agent = await startAgent(h1, { servers: [s1], options: [...docker, ...options] });
+      await joined(h1);
+    },
+    plan: () => askApi<{ changes: string[] }>(s1, "upgrade").changes.join("\n"),
+    finish: () => heddle("upgrade", "finish", "--yes"),
+  };
+}
+
+/** `heddle init` of the previous release gave the anonymous token these rights. */
+async function openAsInit() {
+  const fabric = await openFabric("--acl", "deny");
+  await fabric.restartServer();
+  fabric.heddle("acl", "token", "update", anonymousTokenId, "--templated-policy", "builtin/dns");
+  await fabric.restartAgent();
+  await expect.poll(() => fabric.curl("catalog/nodes")).toContain("h1");
+  return fabric;
+}
+
+test("the finish takes the catalog from the anonymous token, and DNS keeps it", async () => {
+  const { h1, curl, dig, plan, finish, restartServer } = await openAsInit();
+  await expect.poll(plan).toContain("seen: 127.0.0.1 on node h1");
+  await restartServer();
+  expect(plan()).toContain("seen: 127.0.0.1 on node h1");
+  finish();
+  await expect.poll(() => curl("catalog/nodes")).toBe("[]");
+  expect(dig("h1.node.consul")).toBe(h1.address);
+  expect(h1.run(h1.heddle("service", "ls"))).toContain("consul");
+});
+
+test("the command of the dry run keeps the catalog open", async () => {
+  const { curl, heddle, plan, finish } = await openAsInit();
+  const [, commands = ""] = /first run `(.*?)`/.exec(plan()) ?? [];
+  for (const command of commands.split(" && ")) heddle(...command.split(" ").slice(1));
+  expect(plan()).not.toContain("anonymous");
+  finish();
+  expect(curl("catalog/nodes")).toContain("h1");
+});
+
+test("the finish gives DNS no rights that it did not have", async () => {
+  const { heddle, dig, finish, restartServer, restartAgent } = await openFabric("--acl", "deny");
+  await restartServer();
+  await restartAgent();
+  finish();
+  heddle("wait");
+  await restartAgent();
+  expect(dig("h1.node.consul")).toBe("");
+});
+
+test("without ACLs, the port changes the network and images register services until the finish", async () => {
+  const { engine, curl, plan, finish, restartServer, restartAgent } = await openFabric();
+  await engine.start();
+  engine.loadImage();
+  const run = (name: string, from: string, ...options: readonly string[]) =>
+    engine.docker(
+      "run",
+      "-d",
+      "--name",
+      name,
+      "-p",
+      "80",
+      "--stop-timeout",
+      "1",
+      ...options,
+      from,
+      "/bin/sleep",
+      "3600",
+    );
+  run("variable", image, "-e", "SERVICE_NAME=one");
+  engine.docker("commit", "-c", "ENV SERVICE_NAME=", "-c", "LABEL heddle.service=two", "variable", "vendor");
+  run("brought", "vendor");
+  const services = () =>
+    Object.values<{ Service: string }>(JSON.parse(curl("agent/services")))
+      .map(({ Service }) => Service)
+      .sort();
+  await expect.poll(services, commandPoll).toEqual(["one", "two"]);
+  await restartServer();
+  await restartAgent();
+  const create = (name: string) => curl("heddle/networks", "-d", JSON.stringify({ name }));
+  expect(create("before")).toContain("pools");
+  expect(services()).toEqual(["one", "two"]);
+  await expect
+    .poll(plan, commandPoll)
+    .toMatch(/seen: 127.0.0.1 on node h1.*: variable on h1.*: brought on h1/s);
+
+  finish();
+  expect(create("after")).toContain("Permission denied");
+  await expect.poll(services, commandPoll).toEqual([]);
+
+  await restartAgent("--registrator-variables");
+  run("adopting", "vendor", "-l", "heddle.from-image=true");
+  await expect.poll(services, commandPoll).toEqual(["one", "two"]);
+  await restartServer("--acl", "allow");
+  expect(create("after")).toContain("pools");
+});

@@ -44,6 +44,8 @@ export interface ApiOptions {
   readonly featureOperations?: readonly Operation[];
   /** Returns the rights of a request's token in this process; absent: the server decides. */
   readonly rightsOf?: RightsSource;
+  /** Returns true while the tokens of Consul, which root may have in its variables, are not imported yet. */
+  readonly awaitsTokens?: () => boolean;
   /** Set on agents: returns the tenants of the fabric, as the same object until one changes. */
   readonly tenants?: () => Tenants;
   /** Set on agents: returns those tenants with their pools. */

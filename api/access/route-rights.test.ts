@@ -249,7 +249,7 @@ test.each(rows)("%s %s needs the intended rights", async (method, path, intended
   expect(await observe(method, path)).toEqual(intended);
 });
 
-const rootsRights = ["operator:write", "acl:write"];
+const rootsRights = ["operator:write", "acl:read", "acl:write"];
 /** Without ACLs, the routes of tokens do not exist. */
 const rowsWithoutAcls = rows.filter(([, path]) => !path.startsWith("/v1/acl/"));
 

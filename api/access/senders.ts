@@ -36,17 +36,22 @@ const uncheckedRights = new Rights({
 });
 
 /** Returns the rights at a local socket. Its owner needs no token, because it can already read the store or control the node. */
-export function rightsAtSocket({ rightsOf, server }: ApiOptions): RightsSource {
+export function rightsAtSocket({ rightsOf, server, awaitsTokens }: ApiOptions): RightsSource {
   const acl = server?.acl;
   const source = acl ? (rightsOf ?? ((secret: string) => acl.rights.of(secret))) : rightsOf;
   if (!source || source === everybody) return everybody;
+  const unchecked = (error: unknown) => {
+    if (isFabricError(error, "REGISTRY_TOKEN_UNKNOWN") && awaitsTokens?.()) return allRights;
+    if (isFabricError(error, "API_NO_SERVER")) return uncheckedRights;
+    throw error;
+  };
   return (secret) => {
-    const rights = secret === "" ? allRights : source(secret);
-    if (!(rights instanceof Promise)) return rights;
-    return rights.catch((error: unknown) => {
-      if (isFabricError(error, "API_NO_SERVER")) return uncheckedRights;
-      throw error;
-    });
+    try {
+      const rights = secret === "" ? allRights : source(secret);
+      return rights instanceof Promise ? rights.catch(unchecked) : rights;
+    } catch (error) {
+      return unchecked(error);
+    }
   };
 }
 

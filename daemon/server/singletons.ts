@@ -130,9 +130,12 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const holdNames = () => {
     if (names || registry.tenancy.isEmpty) return;
     const onFailure = failed("record the names of a tenant");
-    names = loadNameHolder().then(
-      ({ NameHolder }) => new NameHolder({ store, registry, clock, ages, onFailure }),
-    );
+    names = loadNameHolder().then(({ NameHolder, serviceNames, hostNames }) => {
+      const holders = [serviceNames, hostNames].map(
+        (kind) => new NameHolder({ store, registry, clock, ages, onFailure }, kind),
+      );
+      return { close: async () => void (await Promise.all(holders.map((each) => each.close()))) };
+    });
     detach("hold the names of tenants", names);
   };
   const stopListening = registry.onChange(holdNames);

@@ -9,6 +9,9 @@ import { type AclKind, type AclRecords, bindTypes } from "./acl-model.ts";
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
 
+/** The host names that tenants hold (tenancy/route-hosts.ts). */
+export const heldHostsPrefix = "tenant-hosts/";
+
 /** Holds the rights of DNS on a node without a token. A missing key means `anonymous`. */
 export const dnsRightsKey = "acl/dns-rights";
 /** `own` adds `builtin/dns` to the rights of the anonymous token. */
@@ -40,6 +43,7 @@ export const aclPrefixes = [
   bootstrapKey,
   dnsRightsKey,
   tenantsPrefix,
+  heldHostsPrefix,
   ...Object.values(layouts).map(({ prefix }) => prefix),
 ];
 

@@ -1,7 +1,7 @@
 /**
  * Records the names of services that each tenant has, and keeps each for a holding time after its last instance. DNS then does not
- * send the tenant's clients to the operator's service of the same name during a deployment. Runs on one server per store at a
- * time (daemon/server/singletons.ts).
+ * send the tenant's clients to the operator's service of the same name during a deployment. A second instance holds the host names of
+ * route-hosts.ts. Runs on one server per store at a time (daemon/server/singletons.ts).
  *
  * A record is written at the first instance, so it exists when the last one goes, whether or not a server runs this work then.
  * A sweep marks the records without an instance, and the holding time counts from the revision of that mark, in running time.
@@ -10,15 +10,46 @@
  * Cost: one write per new name. A deployment between two sweeps writes nothing.
  */
 import { type Clock, Runner } from "../../base/clock/index.ts";
+import { identityOf, type TenantRecord } from "../../base/tenancy/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import { type Ages, putRecord, readAll, type Store, type Write } from "../../store/index.ts";
-import { heldNamesOf, heldNamesPrefix } from "../keys.ts";
+import { heldHostsPrefix } from "../acl/acl-codec.ts";
+import { heldNamesPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { heldNameLimits } from "./held-name-limits.ts";
+import { hostsOf, hostsOfOwner } from "./route-hosts.ts";
+
+type Catalog = Pick<RegistryReads, "tenancy" | "onChange" | "serviceNames" | "hasInstance" | "service">;
+
+export interface NameKind {
+  readonly prefix: string;
+  /** Returns the names that the instances of a service use now. */
+  namesOf(registry: Catalog, service: string): readonly string[];
+  /** Returns a function that tells whether an instance of the tenant uses a name now. */
+  usedBy(registry: Catalog, tenant: string): (name: string) => boolean;
+}
+
+const hasInstance = (registry: Catalog, service: string) => registry.hasInstance(service, () => true);
+
+export const serviceNames: NameKind = {
+  prefix: heldNamesPrefix,
+  namesOf: (registry, service) =>
+    hasInstance(registry, service) ? [service.toLowerCase().toWellFormed()] : [],
+  usedBy: (registry) => (name) => hasInstance(registry, name),
+};
+
+export const hostNames: NameKind = {
+  prefix: heldHostsPrefix,
+  namesOf: (registry, name) => registry.service(name).flatMap(({ service }) => hostsOf(service)),
+  usedBy(registry, tenant) {
+    const hosts = hostsOfOwner(registry, (owner) => owner === tenant);
+    return (name) => hosts.has(name);
+  },
+};
 
 export interface NameHolderOptions {
   readonly store: Store;
-  readonly registry: Pick<RegistryReads, "tenancy" | "onChange" | "serviceNames" | "hasInstance">;
+  readonly registry: Catalog;
   readonly clock: Clock;
   readonly ages: Ages;
   /** Called when a write failed; it is retried. */
@@ -40,8 +71,8 @@ const writesPerTxnMax = 64;
 const servicePrefix = "service:";
 
 /** Returns the records of all tenants, also those of removed ones. Deleting a record's key releases its name. */
-export async function readHeldNames(store: Store): Promise<readonly HeldName[]> {
-  const { items } = await readAll(store, [heldNamesPrefix]);
+export async function readHeldNames(store: Store, { prefix } = serviceNames): Promise<readonly HeldName[]> {
+  const { items } = await readAll(store, [prefix]);
   return items.map(({ key, value, modRevision }) =>
     heldName(key, Object(parseJson(value)).isGone === true, modRevision),
   );
@@ -54,6 +85,7 @@ function heldName(key: string, isGone: boolean, revision: number): HeldName {
 
 export class NameHolder {
   readonly #options: NameHolderOptions;
+  readonly #kind: NameKind;
   readonly #runner: Runner;
   readonly #unsubscribe: () => void;
   /** By key. Undefined until the store was read. */
@@ -64,9 +96,10 @@ export class NameHolder {
   #tenants: unknown;
   #sweptAtMs = 0;
 
-  constructor(options: NameHolderOptions) {
+  constructor(options: NameHolderOptions, kind = serviceNames) {
     const { registry, clock } = options;
     this.#options = options;
+    this.#kind = kind;
     this.#runner = new Runner({
       action: "record the names of tenants",
       clock,
@@ -93,15 +126,18 @@ export class NameHolder {
   }
 
   #see(service: string): void {
-    const { tenancy } = this.#options.registry;
-    const tenant = tenancy.tenants.get(tenancy.ofName(service) ?? "");
+    const { registry } = this.#options;
+    const tenant = registry.tenancy.tenants.get(registry.tenancy.ofName(service) ?? "");
     if (!tenant) return;
-    const key = heldNamesOf(tenant) + service.toLowerCase().toWellFormed();
-    if (this.#records?.get(key)?.isGone !== false && this.#hasInstance(service)) this.#seen.add(key);
+    for (const name of this.#kind.namesOf(registry, service)) {
+      const key = this.#prefixOf(tenant) + name;
+      if (this.#records?.get(key)?.isGone !== false) this.#seen.add(key);
+    }
   }
 
-  #hasInstance(service: string): boolean {
-    return this.#options.registry.hasInstance(service, () => true);
+  /** The time of its creation tells a tenant from its predecessor. */
+  #prefixOf(tenant: TenantRecord): string {
+    return `${this.#kind.prefix}${identityOf(tenant)}/`;
   }
 
   async #settle(): Promise<void> {
@@ -112,7 +148,7 @@ export class NameHolder {
     if (isSweep) {
       this.#tenants = tenants;
       this.#sweptAtMs = clock.monotonicMs();
-      this.#records = new Map((await readHeldNames(store)).map((each) => [each.key, each]));
+      this.#records = new Map((await readHeldNames(store, this.#kind)).map((each) => [each.key, each]));
       for (const service of registry.serviceNames().keys()) this.#see(service);
     }
     const records = this.#records ?? new Map<string, HeldName>();
@@ -137,9 +173,10 @@ export class NameHolder {
     const tenant = registry.tenancy.tenants.get(name);
     // A damaged record of a tenant has no time, and the names must outlast its repair.
     const isCurrent = ({ key }: HeldName) =>
-      tenant !== undefined && (tenant.createdAtMs === 0 || key.startsWith(heldNamesOf(tenant)));
+      tenant !== undefined && (tenant.createdAtMs === 0 || key.startsWith(this.#prefixOf(tenant)));
+    const isUsed = this.#kind.usedBy(registry, name);
     const unused = own
-      .filter((each) => isCurrent(each) && !this.#hasInstance(each.name) && !this.#seen.has(each.key))
+      .filter((each) => isCurrent(each) && !isUsed(each.name) && !this.#seen.has(each.key))
       .sort((a, b) => Number(a.isGone) - Number(b.isGone) || b.revision - a.revision);
     const kept = unused.slice(0, unusedNamesMax);
     const ended = [
@@ -157,15 +194,19 @@ export class NameHolder {
     for (let at = 0; at < writes.length && !this.#runner.isClosed; at += writesPerTxnMax) {
       const success = writes.slice(at, at + writesPerTxnMax);
       const { revision } = await this.#options.store.txn({ success });
+      const gone = new Set<string>();
       for (const write of success) {
         if (write.op === "delete") records.delete(write.key);
         if (write.op !== "put" && write.op !== "delete") continue;
         const isGone = write.op === "delete" || Object(parseJson(write.value)).isGone === true;
         const record = heldName(write.key, isGone, revision);
         if (write.op === "put") records.set(write.key, record);
-        // An instance that has come during the write found the previous record.
-        if (isGone) this.#see(record.name);
+        if (isGone) gone.add(record.tenant);
       }
+      // An instance that has come during the write found the previous record.
+      const { registry } = this.#options;
+      for (const service of gone.size > 0 ? registry.serviceNames().keys() : [])
+        if (gone.has(registry.tenancy.ofName(service) ?? "")) this.#see(service);
     }
   }
 }

@@ -156,10 +156,13 @@ test("the command and the server refuse a large wrong input with little memory",
   const { stdout, stderr } = sh(`${endless} | NODE_OPTIONS="--require ./peak.cjs" $heddle restore -`);
   expect(stderr).toContain("the file is incomplete");
   expect(Number(stdout)).toBeLessThan(memoryKibMax);
-  expect(sh(`${endless} | curl -sS -T - 127.0.0.1:8510/v1/snapshot`).stdout).toContain("is incomplete");
-  const zeros = (port: number) => ["sh", "-c", `curl -sS -T - 127.0.0.1:${port}/v1/snapshot <${folder}/zero`];
-  expect(server.tryRun(zeros(8510)).stdout).toContain("not a snapshot");
-  expect(node.tryRun(zeros(8500)).stdout).toContain("not a snapshot");
+  const upload = (host: Host, socket: string) =>
+    `curl -sS -T - --unix-socket ${join(host.runDir, socket)} localhost/v1/snapshot`;
+  expect(sh(`${endless} | ${upload(server, "server.sock")}`).stdout).toContain("is incomplete");
+  const zeros = (host: Host, socket: string) =>
+    host.tryRun(["sh", "-c", `${upload(host, socket)} <${folder}/zero`]);
+  expect(zeros(server, "server.sock").stdout).toContain("not a snapshot");
+  expect(zeros(node, "api.sock").stdout).toContain("not a snapshot");
   const status = readFileSync(`/proc/${fabric.server.pid}/status`, "utf8");
   expect(Number(/VmHWM:\s*(\d+)/.exec(status)?.[1])).toBeLessThan(memoryKibMax);
 });

@@ -77,6 +77,7 @@ test("alias checks see only the nodes that the agent's token may read", async ()
 });
 
 test("without a token, DNS and root find a service, and other users of a node do not", async () => {
+  for (const check of ["shown", "hidden", "later"]) http(h1, `/v1/agent/check/deregister/${check}`, "");
   http(h1, "/v1/agent/service/register", { Name: "orders", Address: "10.9.9.7", Tags: ["private"] });
   for (const host of [h1, h2]) {
     await expect
@@ -98,7 +99,7 @@ test("a token for a known program reads what that program needs, and writes noth
       h2.tryRun(["curl", "-sf", "--oauth2-bearer", token, ...args]);
     expect(curl("127.0.0.1:8500/v1/health/service/orders").stdout).toContain("private");
     for (const host of [h1, h2])
-      for (const command of ["kv rm app/a", "register intruder --port 80"])
+      for (const command of ["kv rm app/a", "service register --name intruder --port 80"])
         expect(
           host.tryRun(host.heddle(...command.split(" ")), { env: { HEDDLE_TOKEN: token } }).stderr,
         ).toContain("Permission denied");
@@ -111,6 +112,7 @@ test("a token for a known program reads what that program needs, and writes noth
   expect(h1.tryRun(h1.heddle("acl", "token", "create", "--for", "traefik:app/")).stderr).toContain(
     "expected",
   );
+  for (const key of ["app/a", "other"]) h1.run(h1.heddle("kv", "rm", key));
 });
 
 test("a key with control characters is listed as one printable line", () => {

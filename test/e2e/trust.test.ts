@@ -32,7 +32,7 @@ test("a token is created only on a server's socket, and is in no file that other
   const refused = h2.tryRun(h2.heddle("token", "create"));
   expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
   const { status, body } = await cluster.http(h1, "POST", "/v1/heddle/tokens", "{}");
-  expect([status, body]).toEqual([403, expect.stringContaining("API_SOCKET_ONLY")]);
+  expect([status, body]).toEqual([403, expect.stringContaining("only root")]);
   const { key } = JSON.parse(readFileSync(join(h2.dataDir, "identity/identity.json"), "utf8")) as {
     key: string;
   };

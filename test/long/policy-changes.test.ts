@@ -10,6 +10,7 @@ import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { JudgedTraffic, type Party } from "../lab/judged-traffic.ts";
+import { apiCommand } from "../lab/local-api.ts";
 import { ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 
 const pools = ["10.90.0.0/16"];
@@ -98,7 +99,7 @@ const policyApply = (items: readonly object[]) =>
 const apply = (policies: readonly object[], more = {}) =>
   heddle("apply", "--adopt", fileOf({ set: "shop", policies, ...more }));
 const post = async (host: Host, policies: readonly object[]) =>
-  expect(await cluster.http(host, "POST", "/v1/heddle/policies", policies)).toMatchObject({ status: 204 });
+  expect(await host.runAsync(apiCommand(host, "policies", { body: policies }))).toMatchObject({ status: 0 });
 const rulesOf = (host: Host) => host.run(["nft", "list", "ruleset"]);
 const row = (host: Host) => cluster.fabric.component(host, "policies");
 

@@ -298,7 +298,7 @@ const ofData = [
     "servers write their time every ten minutes, and delete the record of one that has stopped",
   ),
   row(
-    "a name that a tenant holds (`tenant-names/`)",
+    "a name that a tenant holds (`tenant-names/`, `tenant-hosts/`)",
     "24 hours of running time after its last instance, or until the tenant is removed",
     "Until then, [the name does not lead to the operator's service](dns.md#names-of-tenants).",
     "registry/tenancy/name-holder",

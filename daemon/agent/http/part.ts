@@ -85,6 +85,7 @@ export const httpPart = agentPart({
       agent: seenByServer(confirmedRegistrations(registrations, client, clock), client, clock),
       agentTokens: rights.tokens.backend(rights.own),
       rightsOf: rights.ofRequest,
+      awaitsTokens: () => parts.hooks.some((hooks) => hooks.awaitsRights?.()),
       tenants: () => dataplane.view.tenants,
       tenancy: () => dataplane.view.tenancy,
       containers: tenants.containers,

@@ -54,7 +54,8 @@ export function measureNetworks(): Promise<BenchRow[]> {
       name: `n${at}`,
       pools: [{ cidr: `10.${100 + (at >> 4)}.${(at & 15) * 16}.0/20` }],
     });
-  return withDaemon(["up", "--no-docker", "--default-pool", "none"], async (pid) => {
+  // Without ACLs, the TCP port creates no network.
+  return withDaemon(["up", "--no-docker", "--default-pool", "none", "--acl", "allow"], async (pid) => {
     let created = 0;
     const cpuMsAt = async (networks: number) => {
       await repeat(created, 1, (at) => ask("DELETE", `/v1/heddle/networks/n${at}?force`));

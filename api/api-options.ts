@@ -9,8 +9,7 @@ import type {
   RegistryWrites,
   SnapshotRecord,
 } from "../registry/index.ts";
-import type { RightsSource, ServerAcl } from "./access/access.ts";
-import type { OpenAccess } from "./access/open-access.ts";
+import type { OpenAccess, RightsSource, ServerAcl } from "./access/access.ts";
 import type { ServiceContainers } from "./access/tenant-agent.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";

@@ -1,9 +1,14 @@
 /** Public API of this module: Consul-compatible routes, Heddle's own routes, the HTTP listener and a client. */
 
-export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
+export {
+  everybody,
+  type OpenUse,
+  type RightsSource,
+  type ServerAcl,
+  secretOfRequest,
+} from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
-export type { OpenAccess, OpenUse } from "./access/open-access.ts";
 export { fromNode, fromNodeHeaders, fromPort, rightsAtSocket } from "./access/senders.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";

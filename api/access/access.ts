@@ -22,6 +22,16 @@ export interface ServerAcl {
   readonly defaultPolicy: "allow" | "deny";
 }
 
+/** A client without a token `reads` the catalog under ACLs, or `changes` the fabric without them. */
+export type OpenUse = "reads" | "changes";
+
+/** Present on a server that gives only root all rights while ACLs are off. */
+export interface OpenAccess {
+  /** True until the upgrade is finished. */
+  readonly isOpen: boolean;
+  note(use: OpenUse, client: string): void;
+}
+
 /** Returns the rights for a secret; "" stands for a request without one. @throws REGISTRY_TOKEN_UNKNOWN */
 export type RightsSource = (secret: string) => Rights | Promise<Rights>;
 

@@ -3,18 +3,8 @@ import { anonymousSecret } from "../../registry/index.ts";
 import { clientAddressHeader } from "../http/origin.ts";
 import { type ApiHandler, type ApiRequest, pathOf } from "../http/request.ts";
 import { sourceOf } from "../http/request-client.ts";
-import { secretOfRequest } from "./access.ts";
+import { type OpenAccess, type OpenUse, secretOfRequest } from "./access.ts";
 import { fromNode } from "./senders.ts";
-
-/** A client without a token `reads` the catalog under ACLs, or `changes` the fabric without them. */
-export type OpenUse = "reads" | "changes";
-
-/** Present on a server that gives only root all rights while ACLs are off. */
-export interface OpenAccess {
-  /** True until the upgrade is finished. */
-  readonly isOpen: boolean;
-  note(use: OpenUse, client: string): void;
-}
 
 const catalogPaths =
   /^\/v1\/(?:catalog\/(?!datacenters)|health\/|query|coordinate\/n|agent\/(?:members|service|checks|health)|heddle\/(?:watch\/(?!kv)|discover|checks))/;

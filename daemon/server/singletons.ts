@@ -134,7 +134,11 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       const holders = [serviceNames, hostNames].map(
         (kind) => new NameHolder({ store, registry, clock, ages, onFailure }, kind),
       );
-      return { close: async () => void (await Promise.all(holders.map((each) => each.close()))) };
+      return {
+        async close() {
+          await Promise.all(holders.map((each) => each.close()));
+        },
+      };
     });
     detach("hold the names of tenants", names);
   };

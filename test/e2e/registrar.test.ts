@@ -127,10 +127,7 @@ test("the labels and variables of an image register nothing, unless the containe
   await Promise.all([until("web", [":8082"]), until("api", [":8083"])]);
   const published = () =>
     Object.values(services()).map((each) => [each.Port, /brought|traefik/.test(JSON.stringify(each))]);
-  expect(published().sort()).toEqual([
-    [8082, false],
-    [8083, true],
-  ]);
+  expect(new Set(published().map(String))).toEqual(new Set(["8082,false", "8083,true"]));
   expect(status()).toMatchObject({
     state: "ok",
     summary: expect.stringContaining("images of labelled, plain need the label heddle.from-image=true"),

@@ -13,7 +13,8 @@ import { startAgent, startServer } from "../lab/start.ts";
 /** Starts the server s1 and the agent h1 with the previous release. */
 async function openFabric(...serverOptions: readonly string[]) {
   const lab = new Lab();
-  const [s1, h1] = [lab.addHost("s1", 1), lab.addHost("h1", 1)];
+  const s1 = lab.addHost("s1", 1);
+  const h1 = lab.addHost("h1", 1);
   const engine = new Engine(h1);
   onTestFinished(async () => {
     await engine.stop();

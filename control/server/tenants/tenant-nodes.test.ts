@@ -148,7 +148,8 @@ test("it gets only the tags and metadata of the operator's instances that DNS ne
   const whole = { tags: ["v1.2", "users=admin:hash"], meta: { hook: "secret", "heddle-subset": "2" } };
   await writer.registerService(service("n1", "web", { address: "10.3.0.2", ...whole }));
   await writer.registerService(service("n1", "physics-web", { address: "10.1.0.2", ...whole }));
-  const [p1, n2] = [await node("p1", "physics"), await node("n2")];
+  const p1 = await node("p1", "physics");
+  const n2 = await node("n2");
   const seen = async (by: typeof p1, name: string) => {
     const [item] = (await by.view(`service/${name}`)).items.values();
     const { tags, meta } = (item as ServiceViewItem).service;

@@ -49,7 +49,7 @@ export const openServicesPart = agentPart({
       );
     };
     follow();
-    const value: OpenServices = { isOpen: () => isOpen, add: (registrar) => void registrars.push(registrar) };
+    const value: OpenServices = { isOpen: () => isOpen, add: (registrar) => registrars.push(registrar) };
     return {
       value,
       // No event announces a server's report, and this hook runs every 2 s.

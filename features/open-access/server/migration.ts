@@ -5,6 +5,7 @@
  * token loses them, and only if that token had them.
  */
 import type { ServerAcl } from "../../../api/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
 import type { Migration, NodeReports } from "../../../daemon/server/index.ts";
 import {
   type AclWriter,
@@ -64,9 +65,9 @@ export function closeOpenAccess({ store, registry, acl, writer, seen, isFromCons
       if (!token || acl.defaultPolicy === "allow") return [];
       const roles = token.roles.flatMap((id) => registry.acl.roles.get(id) ?? []);
       if (roles.some(({ templates }) => templates.some(isFromInit))) return [];
-      const names = [...roles.map(({ name }) => name), "everybody"].join(" ");
+      const names = [...roles.map(({ name }) => name), "everybody"];
       return [
-        `Take ${dnsTemplate} from the anonymous token, so that reading services and nodes by HTTP needs a token; DNS keeps its rights. ${clients(await seen.list("reads"))} \`heddle acl token create --for\` prints a token for a client. To keep the catalog open, first run \`heddle acl role create --name everybody --templated-policy ${dnsTemplate} && heddle acl token update ${anonymousTokenId} --role ${names}\`.`,
+        `Take ${dnsTemplate} from the anonymous token, so that reading services and nodes by HTTP needs a token; DNS keeps its rights. ${clients(await seen.list("reads"))} \`heddle acl token create --for\` prints a token for a client. To keep the catalog open, first run \`heddle acl role create --name everybody --templated-policy builtin/dns && heddle acl token update ${shellWord(anonymousTokenId)} --role ${names.map(shellWord).join(" ")}\`.`,
       ];
     },
     async apply() {

@@ -9,7 +9,7 @@ import type {
   RegistryWrites,
   SnapshotRecord,
 } from "../registry/index.ts";
-import type { RightsSource, ServerAcl } from "./access/access.ts";
+import type { OpenAccess, RightsSource, ServerAcl } from "./access/access.ts";
 import type { ServiceContainers } from "./access/tenant-agent.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";
@@ -43,6 +43,8 @@ export interface ApiOptions {
   readonly featureOperations?: readonly Operation[];
   /** Returns the rights of a request's token in this process; absent: the server decides. */
   readonly rightsOf?: RightsSource;
+  /** Returns true while the tokens of Consul, which root may have in its variables, are not imported yet. */
+  readonly awaitsTokens?: () => boolean;
   /** Set on agents: returns the tenants of the fabric, as the same object until one changes. */
   readonly tenants?: () => Tenants;
   /** Set on agents: returns those tenants with their pools. */
@@ -103,6 +105,7 @@ export interface ServerBackends {
   readonly txnBytesMax?: number;
   /** Mesos-DNS's HTTP interface, if enabled. */
   readonly mesos?: MesosBackend;
+  readonly openAccess?: OpenAccess;
   /** Present if ACLs are enabled. */
   readonly acl?: ServerAcl;
 }

@@ -14,12 +14,22 @@ import {
 import { Query } from "../http/query.ts";
 import { type ApiRequest, changed } from "../http/request.ts";
 
-/** Present on servers with ACLs enabled; without it, every client may do everything. */
+/** Present on servers with ACLs enabled; senders.ts has the rights without it. */
 export interface ServerAcl {
   readonly rights: TokenRights;
   readonly reads: AclReads;
   readonly writer: AclWriter;
   readonly defaultPolicy: "allow" | "deny";
+}
+
+/** A client without a token `reads` the catalog under ACLs, or `changes` the fabric without them. */
+export type OpenUse = "reads" | "changes";
+
+/** Present on a server that gives only root all rights while ACLs are off. */
+export interface OpenAccess {
+  /** True until the upgrade is finished. */
+  readonly isOpen: boolean;
+  note(use: OpenUse, client: string): void;
 }
 
 /** Returns the rights for a secret; "" stands for a request without one. @throws REGISTRY_TOKEN_UNKNOWN */

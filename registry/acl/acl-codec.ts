@@ -9,6 +9,14 @@ import { type AclKind, type AclRecords, bindTypes } from "./acl-model.ts";
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
 
+/** The host names that tenants hold (tenancy/route-hosts.ts). */
+export const heldHostsPrefix = "tenant-hosts/";
+
+/** Holds the rights of DNS on a node without a token. A missing key means `anonymous`. */
+export const dnsRightsKey = "acl/dns-rights";
+/** `own` adds `builtin/dns` to the rights of the anonymous token. */
+export type DnsRights = "own" | "anonymous";
+
 interface Layout<Content> {
   /** Prefix of the records, by id. */
   readonly prefix: string;
@@ -33,7 +41,9 @@ export const layouts: { readonly [Kind in AclKind]: Layout<AclRecords[Kind]> } =
 /** Prefixes of the keys that the registry keeps in memory. */
 export const aclPrefixes = [
   bootstrapKey,
+  dnsRightsKey,
   tenantsPrefix,
+  heldHostsPrefix,
   ...Object.values(layouts).map(({ prefix }) => prefix),
 ];
 

@@ -27,7 +27,7 @@ import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
 import { hasExpired, Rights, type RightsSpec, unknownSecret } from "./rights.ts";
 import { type Rule, stronger } from "./rule.ts";
-import { syntheticPolicies } from "./templates.ts";
+import { dnsTemplate, policyTemplate, syntheticPolicies } from "./templates.ts";
 import { tenantRights } from "./tenant-rights.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
 
@@ -87,6 +87,8 @@ export class TokenRights {
     const holder = {
       accessor: id === anonymousTokenId ? "" : id,
       ...(expiresAtMs !== undefined && { expiresAtMs, createdAtMs }),
+      ...(id === anonymousTokenId &&
+        this.#acl.hasDnsOwnRights && { nodeRules: parseRules(policyTemplate(dnsTemplate).rules) }),
     };
     const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {

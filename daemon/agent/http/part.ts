@@ -85,6 +85,7 @@ export const httpPart = agentPart({
       agent: seenByServer(confirmedRegistrations(registrations, client, clock), client, clock),
       agentTokens: rights.tokens.backend(rights.own),
       rightsOf: rights.ofRequest,
+      awaitsTokens: () => parts.hooks.some((hooks) => hooks.awaitsRights?.()),
       tenants: () => dataplane.view.tenants,
       tenancy: () => dataplane.view.tenancy,
       containers: tenants.containers,
@@ -168,7 +169,7 @@ export const httpPart = agentPart({
     };
     let further = await listen((address) => address, sockets, teardown);
     return {
-      api: handlers.tcp,
+      api: handlers.own,
       listenAlso: (addressFor) =>
         startOrUnwind(async (own) => {
           further = await listen(addressFor, [], own);

@@ -12,6 +12,7 @@ import {
 
 const usage: readonly ErrorCode[] = [
   "CLI_USAGE",
+  "CLI_NOT_CONFIRMED",
   "CONTROL_LINK_INVALID",
   "FILES_READ_FAILED",
   "DAEMON_OPTION_INVALID",

@@ -14,14 +14,14 @@ export class Progress {
   #bytes = 0;
 
   constructor(step: string) {
-    this.#step = step;
-    if (process.stderr.isTTY) this.#timer = setInterval(() => this.#show(), everyMs);
+    this.step(step);
   }
 
-  /** Starts the next step. */
+  /** Starts the next step, also after `done`. */
   step(step: string): void {
     this.#step = step;
     this.#bytes = 0;
+    if (process.stderr.isTTY) this.#timer ??= setInterval(() => this.#show(), everyMs);
   }
 
   /** Passes the chunks on and counts their bytes. */

@@ -245,7 +245,7 @@ export {
 export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } from "./snapshot/selection.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
-export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
+export { entriesIn, isSameEntry, userEntry } from "./snapshot/user-entries.ts";
 export type { AdmittedSync } from "./tenancy/admit-sync.ts";
 export type { Growth } from "./tenancy/growth.ts";
 export { type DeclaredMember, tenantsOfMember } from "./tenancy/member-tenants.ts";

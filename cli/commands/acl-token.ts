@@ -2,11 +2,13 @@
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { oneValue, printable } from "../../base/files/index.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 import { table } from "../table.ts";
+import { revocationPreview } from "../token-descendants.ts";
 import {
   fieldLines,
   findNamed,
@@ -88,9 +90,15 @@ export async function show(accessor: string | undefined, options: RemoteOptions)
   print(options, token, () => shown(token));
 }
 
-export async function remove(accessor: string, options: RemoteOptions): Promise<void> {
+export async function remove(accessor: string, options: RemoteOptions & ConfirmFlags): Promise<void> {
   const client = connect(options);
-  await tokenOf(client, accessor);
+  const { AccessorID } = await tokenOf(client, accessor);
+  const tokens = (await client.json<readonly Token[]>("GET", "/v1/acl/tokens")).map((each) => ({
+    id: each.AccessorID,
+    creator: each.HeddleCreator,
+    description: each.Description,
+  }));
+  if (!(await confirm(options, revocationPreview(AccessorID, tokens)))) return;
   await client.send("DELETE", `/v1/acl/token/${encodeURIComponent(accessor)}`);
   print(options, { removed: accessor }, () => `deleted token ${printable(accessor)}`);
 }

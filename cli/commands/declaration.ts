@@ -15,6 +15,7 @@ import {
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { type ListedPolicy, plainPolicy } from "../../policy/index.ts";
 import { cleanName, dnsNameWarning } from "../../registry/index.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { declarationText } from "../declaration/declaration-text.ts";
 import { planText } from "../declaration/plan-text.ts";
@@ -29,7 +30,10 @@ import { applyWarnings, policiesPath, warn } from "./policy.ts";
 /** An apply may wait for another one, and then writes its members one by one. */
 const applyTimeoutMs = 600_000;
 
-interface ApplyOptions extends RemoteOptions {
+/** Adds the place in the file to an error. */
+type Locate = (error: unknown) => unknown;
+
+interface ApplyOptions extends RemoteOptions, ConfirmFlags {
   readonly adopt?: boolean;
   readonly replace?: boolean;
   readonly plan?: string;
@@ -55,7 +59,8 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
   if (options.set !== undefined || options.prefix !== undefined)
     throw new FabricError("CLI_USAGE", "plan: --set and --prefix need --import; a file names its own set");
   if (path === undefined) throw new FabricError("CLI_USAGE", "plan: give a file, or --import");
-  const { found, locate } = await submit("plan", path, options);
+  const { send, locate } = await prepare(path, options);
+  const found = await send("plan");
   const flags = `${options.adopt ? " --adopt" : ""}${options.replace ? " --replace" : ""}`;
   const command = `${invocation()} apply ${path}${flags} --plan ${found.id}`;
   showPlan(found, options, `\n\nTo apply exactly this plan: ${command}`, locate);
@@ -67,7 +72,13 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
       "CLI_USAGE",
       "read --plan: an ID has 12 hexadecimal digits; copy it from `heddle plan`",
     );
-  const { found } = await submit("apply", path, options);
+  const { send, locate } = await prepare(path, options);
+  if (options.dryRun) return showPlan(await send("plan"), options, "", locate);
+  const isConfirmed = options.yes || options.plan !== undefined;
+  const id = isConfirmed
+    ? options.plan
+    : await confirmedPlan(`apply ${path}`, await send("preview"), options, locate);
+  const found = await send("apply", id);
   print(options, found, () => planText(found, "done"));
   for (const { kind, action, name } of found.steps)
     if (kind === "tenant" && action === "create")
@@ -99,14 +110,16 @@ export async function list(options: RemoteOptions): Promise<void> {
 
 export async function remove(
   name: string,
-  options: RemoteOptions & { readonly keep?: boolean; readonly dryRun?: boolean },
+  options: RemoteOptions & ConfirmFlags & { readonly keep?: boolean },
 ): Promise<void> {
   const set = (await ask<readonly SetSummary[]>(options, "GET", "sets")).find((each) => each.name === name);
   if (!set)
     throw new FabricError("SET_NOT_FOUND", `remove set "${name}": no such set; see \`heddle set ls\``);
   const request = { declaration: { set: name } };
-  if (options.dryRun) return showPlan(await ask(options, "POST", "plan", request), options);
+  const action = `remove set ${name}`;
   if (options.keep) {
+    const text = `This deletes set ${name}; its members stay.`;
+    if (!(await confirm(options, { action, text, facts: { set: name }, needsYes: false }))) return;
     await connect({ ...options, timeoutMs: applyTimeoutMs }).send("DELETE", `/v1/heddle/sets/${name}`);
     if (set.members["keys"])
       warn([
@@ -114,7 +127,10 @@ export async function remove(
       ]);
     return print(options, { removed: name }, () => `deleted set ${name}; its members stay`);
   }
-  const done = await ask<SetPlan>(options, "POST", "apply", request);
+  const planned = () => ask<SetPlan>(options, "POST", "plan", request);
+  if (options.dryRun) return showPlan(await planned(), options);
+  const id = options.yes ? undefined : await confirmedPlan(action, await planned(), options);
+  const done = await ask<SetPlan>(options, "POST", "apply", { ...request, ...(id && { plan: id }) });
   print(options, done, () => `${planText(done, "done")}\ndeleted set ${name}`);
   failUnconfirmed(done);
 }
@@ -124,40 +140,55 @@ function failUnconfirmed({ unconfirmed = [] }: SetPlan): void {
   if (unconfirmed.length > 0) process.exitCode = 1;
 }
 
-async function submit(route: "plan" | "apply", path: string, options: ApplyOptions) {
+/**
+ * Asks if the plan removes a member or creates it again. Returns the plan's ID in that case, so that the apply does only what
+ * the user has seen. @throws CLI_NOT_CONFIRMED, the plan's first refusal
+ */
+async function confirmedPlan(
+  action: string,
+  found: SetPlan,
+  flags: ConfirmFlags,
+  locate?: Locate,
+): Promise<string | undefined> {
+  if (!found.steps.some((step) => step.action === "remove" || step.action === "replace")) return undefined;
+  assertNoRefusal(found, locate);
+  await confirm(flags, { action, text: planText(found, "planned"), facts: found, needsYes: true });
+  return found.id;
+}
+
+/** Reads the file once, because it may be standard input. A `preview` is a plan without the warnings, which the apply prints. */
+async function prepare(path: string, options: ApplyOptions) {
   const { declaration, files, locate } = await readDeclaration(path);
-  const { adopt = false, replace, plan: id } = options;
-  const request = {
-    declaration,
-    files,
-    adopt,
-    ...(replace && { replace }),
-    ...(id !== undefined && { plan: id }),
-  };
+  const { adopt = false, replace } = options;
   const client = connect(options);
   const existing = await client.networks();
   const listed = declaration.policies ? await client.json<readonly ListedPolicy[]>("GET", policiesPath) : [];
-  const found = await ask<SetPlan>(options, "POST", route, request).catch((error: unknown) => {
-    throw locate(error);
-  });
-  const removed = new Set(
-    found.steps.flatMap(({ kind, action, name }) => (kind === "policy" && action === "remove" ? name : [])),
-  );
-  const kept = listed.filter(
-    ({ origin, metadata }) => origin || !removed.has(`${metadata.namespace}/${metadata.name}`),
-  );
-  const tenant = declaration.policies && (await tenantOfToken(client));
-  const policies = declaration.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
-  warn(
-    await warningsOf(
-      { ...declaration, policies },
-      existing,
-      kept,
-      route === "plan" ? "planned" : "done",
-      options.http === undefined,
-    ),
-  );
-  return { found, locate };
+  const send = async (step: "plan" | "preview" | "apply", id?: string) => {
+    const request = {
+      declaration,
+      files,
+      adopt,
+      ...(replace && { replace }),
+      ...(id !== undefined && { plan: id }),
+    };
+    const route = step === "apply" ? "apply" : "plan";
+    const found = await ask<SetPlan>(options, "POST", route, request).catch((error: unknown) => {
+      throw locate(error);
+    });
+    if (step === "preview") return found;
+    const removed = new Set(
+      found.steps.flatMap(({ kind, action, name }) => (kind === "policy" && action === "remove" ? name : [])),
+    );
+    const kept = listed.filter(
+      ({ origin, metadata }) => origin || !removed.has(`${metadata.namespace}/${metadata.name}`),
+    );
+    const tenant = declaration.policies && (await tenantOfToken(client));
+    const policies = declaration.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
+    const tense = step === "plan" ? "planned" : "done";
+    warn(await warningsOf({ ...declaration, policies }, existing, kept, tense, options.http === undefined));
+    return found;
+  };
+  return { send, locate };
 }
 
 /** Those of `heddle service register`, `heddle network create` and `heddle policy apply`. */
@@ -182,18 +213,18 @@ async function warningsOf(
 }
 
 /** Prints the whole plan. @throws its first refusal */
-function showPlan(
-  found: SetPlan,
-  options: RemoteOptions,
-  advice = "",
-  locate = (error: unknown) => error,
-): void {
+function showPlan(found: SetPlan, options: RemoteOptions, advice = "", locate?: Locate): void {
   const refusal = found.steps.find((step) => step.refusal)?.refusal;
   print(
     options,
     found,
     () => planText(found, "planned") + (refusal || found.steps.length === 0 ? "" : advice),
   );
+  assertNoRefusal(found, locate);
+}
+
+function assertNoRefusal({ steps }: SetPlan, locate: Locate = (error) => error): void {
+  const refusal = steps.find((step) => step.refusal)?.refusal;
   if (refusal)
     throw locate(
       new FabricError(isErrorCode(refusal.code) ? refusal.code : "API_RESPONSE", refusal.message, refusal),

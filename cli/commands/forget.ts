@@ -6,13 +6,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient, FabricStatus, ServerList } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { count } from "../../base/text/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { warnOfLastServer } from "../template-notes.ts";
 import { changeTimeoutMs } from "./servers.ts";
 
-type ForgetOptions = RemoteOptions & { readonly force?: boolean; readonly down?: boolean };
+type ForgetOptions = RemoteOptions & ConfirmFlags & { readonly force?: boolean; readonly down?: boolean };
 
 /** Maximum time for which a machine that was just lost still counts as running. */
 const deathWaitMs = 20_000;
@@ -46,6 +48,14 @@ export async function forget(named: readonly string[], options: ForgetOptions): 
       `forget ${JSON.stringify(unknown.name)}: no server and no node has this name; see \`heddle server ls\` and \`heddle node ls\``,
     );
   warnOfLastServer(before, given);
+  const names = machines.map(({ name }) => name);
+  const preview = {
+    action: `forget ${count(names.length, "machine")}`,
+    text: listing(`This forgets ${count(names.length, "machine")}${names.length > 0 ? ":" : "."}`, names),
+    facts: { machines: names },
+    needsYes: names.some((name) => !named.some((each) => each.toLowerCase() === name)),
+  };
+  if (!(await confirm(options, preview))) return;
   const gone = machines.flatMap(({ node }) => node?.name ?? []);
   const steps = given.length === 0 ? ["no ordinary node is down"] : await finishRecovery(client, gone, force);
   for (const { name, server, node } of machines) {

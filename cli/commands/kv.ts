@@ -4,6 +4,8 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { printable, printableLines } from "../../base/files/index.ts";
+import { count } from "../../base/text/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -69,13 +71,23 @@ export async function list(prefix: string | undefined, options: RemoteOptions): 
 
 export async function remove(
   key: string,
-  options: RemoteOptions & { readonly recurse?: boolean },
+  options: RemoteOptions & ConfirmFlags & { readonly recurse?: boolean },
 ): Promise<void> {
   const { recurse = false } = options;
+  // A script passes an empty prefix when its variable is not set, and its --yes was meant for another prefix.
+  if (recurse && key === "")
+    throw new FabricError("CLI_USAGE", "delete keys: an empty prefix would delete every key; name a prefix");
   const client = connect(options);
   // The API reports success for a key that does not exist.
-  const isThere = recurse ? (await client.kvKeys(key)).length > 0 : (await client.kvGet(key)) !== undefined;
-  if (!isThere) throw noSuchKey("delete", key);
+  const keys = recurse ? await client.kvKeys(key) : (await client.kvGet(key)) === undefined ? [] : [key];
+  if (keys.length === 0) throw noSuchKey("delete", key);
+  const preview = {
+    action: `delete the keys that begin with ${JSON.stringify(key)}`,
+    text: listing(`This deletes ${count(keys.length, "key")}:`, keys),
+    facts: { keys },
+    needsYes: keys.some((each) => each !== key),
+  };
+  if (!(await confirm(options, preview))) return;
   await client.kvDelete(key, { recurse });
   print(options, { removed: key }, () => `deleted ${printable(key)}`);
 }

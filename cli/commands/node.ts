@@ -2,6 +2,7 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { shellWord } from "../../base/text/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -9,7 +10,7 @@ import { print } from "../print.ts";
 /** Without `force`, this also ends the lease of an ordinary node that is alive, which is the cure for `blocks-unknown`. */
 export async function forget(
   given: readonly string[],
-  options: RemoteOptions & { readonly force?: boolean },
+  options: RemoteOptions & ConfirmFlags & { readonly force?: boolean },
 ): Promise<void> {
   const { force = false } = options;
   const client = connect(options);
@@ -22,6 +23,19 @@ export async function forget(
     throw new FabricError("CLI_FORGET_REFUSED", `forget ${running}: a running ephemeral node has this name`, {
       fix: "switch its machine off, or run `heddle node leave` there",
     });
+  const live = force ? [] : names.filter((name) => nodeOf(name)?.alive);
+  const consequence =
+    "is alive: its containers lose their addresses, and it joins again within ten minutes; `heddle node leave` there removes it for good";
+  const preview = {
+    action: `forget ${names.join(", ")}`,
+    text: listing(
+      "This forgets these nodes:",
+      names.map((name) => (live.includes(name) ? `${name}, which ${consequence}` : name)),
+    ),
+    facts: { nodes: names, alive: live },
+    needsYes: live.length > 0,
+  };
+  if (!(await confirm(options, preview))) return;
   // A name that the catalog lacks is most likely mistyped, so it fails before the others are removed.
   for (const name of names.toSorted((a, b) => Number(Boolean(nodeOf(a))) - Number(Boolean(nodeOf(b)))))
     await client.forgetNode(name, { force });
@@ -37,7 +51,7 @@ export async function forget(
       ? `node ${name} stays, because its agent is running: only the addresses of its earlier leases are free`
       : `removed node ${name}: ${when}`,
   );
-  for (const name of force ? [] : names.filter((each) => nodeOf(each)?.alive))
+  for (const name of live)
     lines.push(
       `Node ${name} counted as alive. If its agent runs, it joins again within ten minutes, and its containers lose their addresses; \`heddle node leave\` there removes it for good.`,
     );

@@ -3,8 +3,9 @@ import { statSync } from "node:fs";
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { shellWord } from "../../base/text/index.ts";
+import { count, shellWord } from "../../base/text/index.ts";
 import { defaultPolicyNetwork, type ListedPolicy, loadPolicyReader } from "../../policy/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -12,7 +13,7 @@ import { fileOrInput } from "../standard-input.ts";
 import { tenantOfToken } from "../token-tenant.ts";
 import { nameOf, policiesPath, warn } from "./policy.ts";
 
-interface RemoveOptions extends RemoteOptions {
+interface RemoveOptions extends RemoteOptions, ConfirmFlags {
   readonly network?: string;
 }
 
@@ -20,9 +21,19 @@ export async function remove(operands: readonly string[], options: RemoveOptions
   const client = connect(options);
   const given = [...new Set(operands)];
   const cluster = given.find((each) => each.endsWith(":*"));
+  const listed = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
+  const existing = new Set(listed.map(nameOf));
+  const mayRemove = (policies: readonly string[]) =>
+    confirm(options, {
+      action: `remove the policies ${given.join(" ")}`,
+      text: listing(`This deletes ${count(policies.length, "policy", "policies")}:`, policies),
+      facts: { policies },
+      needsYes: cluster !== undefined && policies.length > 0,
+    });
   if (cluster !== undefined) {
     if (given.length > 1)
       throw new FabricError("CLI_USAGE", `remove policies: ${cluster} must stand alone; use two commands`);
+    if (!(await mayRemove([...existing].filter((name) => name.startsWith(cluster.slice(0, -1)))))) return;
     await removeOne(client, cluster);
     return print(
       options,
@@ -33,8 +44,6 @@ export async function remove(operands: readonly string[], options: RemoveOptions
   const network = options.network ?? (await tenantOfToken(client));
   const qualified = (name: string) =>
     name.includes("/") ? name : `${network ?? defaultPolicyNetwork}/${name}`;
-  const listed = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
-  const existing = new Set(listed.map(nameOf));
   // A name meant a policy before this command took files, so it still does.
   const paths = given.filter((each) => isPath(each) || (isFile(each) && !existing.has(qualified(each))));
   const names = given.filter((each) => !paths.includes(each));
@@ -47,6 +56,7 @@ export async function remove(operands: readonly string[], options: RemoveOptions
   );
   const [only] = names;
   if (only !== undefined && given.length === 1 && !/\.(ya?ml|json)$/.test(only)) {
+    if (!(await mayRemove([qualified(only)].filter((name) => existing.has(name))))) return;
     await removeOne(client, qualified(only));
     return print(options, { removed: qualified(only) }, () => `deleted policy ${qualified(only)}`);
   }
@@ -58,6 +68,7 @@ export async function remove(operands: readonly string[], options: RemoveOptions
     );
   const wanted = [...new Set([...names.map(qualified), ...(await namesInFiles(paths, network))])];
   const removed = wanted.filter((name) => existing.has(name));
+  if (!(await mayRemove(removed))) return;
   await removeTogether(client, removed);
   const absent = wanted.filter((name) => !existing.has(name));
   warn(absent.flatMap((name) => hintFor(name, existing)));

@@ -14,14 +14,17 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
 import {
+  isNamed,
   type LeftOut,
   leftOutText,
   type RestoreAction,
   type Selection,
   selectRecords,
 } from "../../registry/index.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
+import type { Progress } from "../progress.ts";
 
 export interface SelectionFlags {
   readonly key?: readonly string[];
@@ -29,7 +32,6 @@ export interface SelectionFlags {
   readonly policy?: readonly string[];
   readonly userData?: boolean;
   readonly prune?: boolean;
-  readonly dryRun?: boolean;
   readonly adopt?: boolean;
   readonly store?: string;
 }
@@ -57,8 +59,7 @@ export function selectionOf(file: string, flags: SelectionFlags): Selection | un
   const { key: keys = [], prefix: prefixes = [], policy: policies = [], userData: all = false } = flags;
   const isChosen = all || keys.length + prefixes.length + policies.length > 0;
   const usage = (why: string) => new FabricError("CLI_USAGE", `restore ${file}: ${why}`);
-  if (!isChosen && (flags.dryRun || flags.prune))
-    throw usage(`${flags.dryRun ? "--dry-run" : "--prune"} needs a selection; add ${selectionFlags}`);
+  if (!isChosen && flags.prune) throw usage(`--prune needs a selection; add ${selectionFlags}`);
   // A script passes an empty prefix when its variable is not set.
   if (flags.prune && prefixes.includes(""))
     throw usage(
@@ -69,12 +70,13 @@ export function selectionOf(file: string, flags: SelectionFlags): Selection | un
   return isChosen ? { keys, prefixes, policies, all } : undefined;
 }
 
-/** @throws REGISTRY_SNAPSHOT_NO_MATCH, REGISTRY_SNAPSHOT_INVALID, REGISTRY_PERMISSION_DENIED, errors of the API */
+/** @throws CLI_NOT_CONFIRMED, REGISTRY_SNAPSHOT_NO_MATCH, REGISTRY_SNAPSHOT_INVALID, REGISTRY_PERMISSION_DENIED, errors of the API */
 export async function restoreChosen(
   file: string,
   { head, records }: Snapshot,
   selection: Selection,
-  options: RemoteOptions & SelectionFlags,
+  options: RemoteOptions & SelectionFlags & ConfirmFlags,
+  progress: Progress,
 ) {
   const { datacenter, revision, at } = head;
   const { prune = false, dryRun = false } = options;
@@ -90,14 +92,26 @@ export async function restoreChosen(
   await client.send("PUT", `${path}true`, empty).catch((error: unknown) => {
     if (!isFabricError(error, "REGISTRY_SNAPSHOT_NO_MATCH")) throw error;
   });
-  const { body } = await client.upload(
-    "PUT",
-    `${path}${dryRun}`,
-    archiveOf({ head, records }, chosen, options),
-  );
-  const result: RestoreResult = JSON.parse(body.toString());
   const source = `${file} (datacenter ${datacenter}, saved ${at})`;
-  return { facts: { file, ...head, dryRun, ...result }, text: restoreText(source, result, dryRun) };
+  const send = async (isDryRun: boolean) => {
+    progress.step(isDryRun ? "comparing" : "restoring");
+    const archive = archiveOf({ head, records }, chosen, options);
+    const { body } = await client.upload("PUT", `${path}${isDryRun}`, archive);
+    const result: RestoreResult = JSON.parse(body.toString());
+    return {
+      facts: { file, ...head, dryRun: isDryRun, ...result },
+      text: restoreText(source, result, isDryRun),
+    };
+  };
+  if (!dryRun && !options.yes) {
+    const plan = await send(true);
+    const { counts, steps } = plan.facts;
+    const named = steps.filter((step) => step.action === "change" && isNamed(selection, step));
+    const needsYes = counts.change + counts.delete > named.length;
+    progress.done();
+    await confirm(options, { ...plan, action: `restore from ${file}`, needsYes });
+  }
+  return send(dryRun);
 }
 
 /** An adoption omits the backup's time and its tenants. */

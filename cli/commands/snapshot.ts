@@ -6,10 +6,9 @@ import { packSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { tenantOfName } from "../../base/tenancy/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
-import { declaredSetsPrefix, type LeftOut, Registry, selectableNames } from "../../registry/index.ts";
+import { Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { type BackupJob, runBackupJob } from "../backup-job.ts";
@@ -17,21 +16,15 @@ import { backupOutput, type Download } from "../backup-output.ts";
 import { configFileOf } from "../config/configured.ts";
 import { configuredStore } from "../config/configured-store.ts";
 import { backupCommandKey } from "../config/roles.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect, connectServer } from "../connection.ts";
-import { storedSetNames } from "../declaration/stored-sets.ts";
 import { assertNotEmptied } from "../emptied-backup.ts";
 import { exitSoon } from "../exit.ts";
 import { duration, type RemoteOptions, type StoreFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { Progress } from "../progress.ts";
-import {
-  archiveOf,
-  leftOutLines,
-  restoreChosen,
-  type SelectionFlags,
-  selectionFlags,
-  selectionOf,
-} from "./snapshot-chosen.ts";
+import { restoreChosen, type SelectionFlags, selectionFlags, selectionOf } from "./snapshot-chosen.ts";
+import { replaceUserData } from "./snapshot-replace.ts";
 
 type RestoreOptions = RemoteOptions & Pick<StoreFlags, "store">;
 type SaveOptions = RestoreOptions & {
@@ -110,7 +103,7 @@ export async function restore(file: string, command: Command): Promise<void> {
   try {
     const done = await restoreFile(file, command, progress);
     progress.done();
-    print(options, done.facts, () => done.text);
+    if (done) print(options, done.facts, () => done.text);
   } finally {
     progress.done();
     exitSoon();
@@ -119,14 +112,11 @@ export async function restore(file: string, command: Command): Promise<void> {
 
 async function restoreFile(path: string, command: Command, progress: Progress) {
   const file = inputName(path);
-  const options = command.opts<RestoreOptions & SelectionFlags>();
+  const options = command.opts<RestoreOptions & SelectionFlags & ConfirmFlags>();
   const selection = selectionOf(file, options);
   // Detects a damaged file before anything is sent.
   const { head, records } = await readBackup(path);
-  if (selection) {
-    progress.step(options.dryRun ? "comparing" : "restoring");
-    return restoreChosen(file, { head, records }, selection, options);
-  }
+  if (selection) return restoreChosen(file, { head, records }, selection, options, progress);
   const isCompleteStore = head.version === 2;
   const { spec, access } = isCompleteStore
     ? await configuredStore(command)
@@ -139,43 +129,23 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
   }
-  const sets = isCompleteStore ? [] : await storedSetNames(options);
-  let leftOut: readonly LeftOut[] = [];
+  if (spec === undefined) return replaceUserData(file, { head, records }, options, progress);
+  const facts = { file, ...head, records: records.length };
+  const content = `${count(records.length, "record")} of revision ${head.revision}`;
+  const text = `This writes ${content} into ${spec}, unless that store has nodes or user data.`;
+  progress.done();
+  if (!(await confirm(options, { action: `restore ${file}`, text, facts, needsYes: false })))
+    return undefined;
   progress.step("restoring");
-  if (spec === undefined) {
-    const archive = archiveOf({ head, records }, records, options);
-    const { body } = await connect(options).upload("PUT", "/v1/snapshot", progress.counted(archive));
-    if (body.length > 0) ({ leftOut } = JSON.parse(body.toString()));
-  } else {
-    const { wasEmpty } = await withStore(spec, access, (store) =>
-      restoreFullBackup(store, systemClock, records),
-    );
-    // Servers may still run on the replaced content, and nodes may have joined it. A new id makes the servers restart.
-    const rollback = { isKnown: true, marks: () => [] };
-    if (!wasEmpty) await (await openStore(spec, { clock: systemClock, access, rollback })).close();
-  }
-  const untouched = new Set(leftOut.map(({ tenant }) => tenant));
-  const deletedSets = sets.filter(
-    (name) => !tenantOfName(name, untouched) && !records.some(({ key }) => key === declaredSetsPrefix + name),
+  const { wasEmpty } = await withStore(spec, access, (store) =>
+    restoreFullBackup(store, systemClock, records),
   );
-  const restored = records.length - leftOut.reduce((sum, { entries }) => sum + entries, 0);
-  const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
-  const lost =
-    deletedSets.length > 0
-      ? `\nDeleted the sets that the snapshot lacks: ${someOf(deletedSets)}. To keep one, run \`heddle apply FILE --adopt\`.`
-      : "";
+  // Servers may still run on the replaced content, and nodes may have joined it. A new id makes the servers restart.
+  const rollback = { isKnown: true, marks: () => [] };
+  if (!wasEmpty) await (await openStore(spec, { clock: systemClock, access, rollback })).close();
   return {
-    facts: {
-      file,
-      ...head,
-      records: restored,
-      ...(deletedSets.length > 0 && { deletedSets }),
-      ...(leftOut.length > 0 && { leftOut }),
-    },
-    text: [
-      ...leftOutLines(leftOut),
-      `restored ${file}: ${count(restored, "record")} of revision ${head.revision}${next}${lost}`,
-    ].join("\n"),
+    facts,
+    text: `restored ${file}: ${content}\nStart the servers, then run \`heddle recover status\`.`,
   };
 }
 

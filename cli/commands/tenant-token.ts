@@ -1,11 +1,14 @@
 /** `heddle tenant token create | ls | rm`. */
+import { FabricError } from "../../base/errors/index.ts";
 import { printableLines } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import type { NewTenantToken, TenantToken } from "../../features/index.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import { revocationPreview } from "../token-descendants.ts";
 
 const path = "/v1/heddle/tenant-tokens";
 
@@ -61,9 +64,18 @@ export async function list(options: TenantOptions): Promise<void> {
   );
 }
 
-export async function remove(id: string, options: RemoteOptions): Promise<void> {
+export async function remove(id: string, options: RemoteOptions & ConfirmFlags): Promise<void> {
+  const client = connect(options);
+  const tokens = await client.json<readonly TenantToken[]>("GET", path);
+  // The text does not repeat the ID, because the user may have given a secret in its place.
+  if (!tokens.some((token) => token.id === id))
+    throw new FabricError(
+      "TENANT_TOKEN_NOT_FOUND",
+      "revoke a token: no token has this ID; see `heddle tenant token ls`",
+    );
+  if (!(await confirm(options, revocationPreview(id, tokens)))) return;
   const target = `${path}/${encodeURIComponent(id)}`;
-  const revoked = await connect(options).json<readonly TenantToken[]>("DELETE", target);
+  const revoked = await client.json<readonly TenantToken[]>("DELETE", target);
   const created = revoked.length > 1 ? `, and ${count(revoked.length - 1, "token")} created with it` : "";
   print(options, revoked, () => `revoked token ${id}${created}`);
 }

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { printable, printableLines } from "../../base/files/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { type QuotaName, quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
 import { count, formatNumber, parseQuantity, shellWord, someOf } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
-import { ask } from "../ask.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
 import { keyValues } from "../key-values.ts";
@@ -184,12 +184,7 @@ function readQuotas(texts: readonly string[] | undefined): QuotaChanges {
   return Object.fromEntries(quotas);
 }
 
-interface RemoveOptions extends RemoteOptions {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
-}
-
-export async function remove(name: string, options: RemoveOptions): Promise<void> {
+export async function remove(name: string, options: RemoteOptions & ConfirmFlags): Promise<void> {
   const client = connect(options);
   const holdings = await client.json<Holdings>("DELETE", `${pathOf(name)}?dry-run`);
   const listed = holdings
@@ -198,9 +193,13 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
   const owns = `tenant ${name} owns${listed === "" ? " nothing" : `:${listed}`}`;
   const refusals = holdings.flatMap(({ refusal }) => refusal ?? []);
   const blocked = refusals.map((refusal) => `\nIt cannot be removed yet: ${printable(refusal)}`).join("");
-  if (options.dryRun) return print(options, holdings, () => owns + blocked);
-  if (refusals.length > 0) throw new FabricError("TENANT_IN_USE", `remove tenant ${name}: ${refusals[0]}`);
-  if (!options.yes) await confirm(name, owns);
+  const action = `remove tenant ${name}`;
+  if (refusals.length > 0 && !options.dryRun)
+    throw new FabricError("TENANT_IN_USE", `${action}: ${refusals[0]}`);
+  if (
+    !(await confirm(options, { action, text: owns + blocked, facts: holdings, needsYes: true, word: name }))
+  )
+    return;
   await removeAfterQuarantine(client, name);
   const onHosts = "If you have created Docker networks for it by hand, remove them on each host.";
   print(
@@ -208,16 +207,6 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
     holdings,
     () => `removed tenant ${name}${options.yes && listed ? `, with:${listed}` : ""}\n${onHosts}`,
   );
-}
-
-/** @throws CLI_USAGE */
-async function confirm(name: string, owns: string): Promise<void> {
-  const refuse = (why: string) =>
-    new FabricError("CLI_USAGE", `remove tenant ${name}: ${why}. Nothing was removed`);
-  process.stderr.write(`${printableLines(owns)}\n`);
-  const typed = await ask("Type its name to remove all of this: ");
-  if (typed === undefined) throw refuse("there is no terminal to ask; confirm with --yes");
-  if (typed !== name) throw refuse("the answer was not its name; run the command again");
 }
 
 async function removeAfterQuarantine(client: ApiClient, name: string): Promise<void> {

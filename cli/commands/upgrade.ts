@@ -13,15 +13,13 @@ import { someOf } from "../../base/text/index.ts";
 import { version } from "../../daemon/index.ts";
 import type { Upgrade } from "../../features/index.ts";
 import { levelKey } from "../../store/index.ts";
-import { ask } from "../ask.ts";
 import { type BackupOutput, backupOutput } from "../backup-output.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 
-interface FinishOptions extends RemoteOptions {
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
+interface FinishOptions extends RemoteOptions, ConfirmFlags {
   readonly backup?: string;
 }
 
@@ -47,7 +45,8 @@ export async function finish(options: FinishOptions): Promise<void> {
   const places = needsBackup ? [given?.name, own].filter((place) => place !== undefined) : [];
   const [backup] = places;
   const steps = describe(plan, places);
-  if (options.dryRun) print(options, plan, () => `${steps}\nThis was a dry run; nothing was changed.`);
+  const preview = { action: "finish the upgrade", text: steps, facts: plan, needsYes: true };
+  if (options.dryRun) await confirm(options, preview);
   if (plan.obstacle !== undefined) throw new FabricError("DAEMON_UPGRADE_REFUSED", plan.obstacle);
   if (options.dryRun) return;
   if (needsBackup && backup === undefined)
@@ -55,8 +54,8 @@ export async function finish(options: FinishOptions): Promise<void> {
       "the files of this pod do not outlast it",
       `add \`--backup - > ${exampleFile}\` to save the backup on your machine`,
     );
-  if (!options.json || !options.yes) process.stderr.write(`${printableLines(steps)}\n`);
-  if (!options.yes) await confirm();
+  if (options.yes && !options.json) process.stderr.write(`${printableLines(steps)}\n`);
+  await confirm(options, preview);
   if (needsBackup && given) await save(client, given);
   if (needsBackup && own) await save(client, inDirectory(plan, own));
   const done = await connectServer({ ...options, timeoutMs: finishTimeoutMs }).json<Upgrade>(
@@ -128,13 +127,6 @@ function keptOutput(file: string): BackupOutput {
   const output = backupOutput(file);
   if (output.discards) throw usage(`${output.name} would discard the backup`, "name a file");
   return output;
-}
-
-async function confirm(): Promise<void> {
-  const answer = await ask("Finish the upgrade? [y/N] ");
-  if (answer === undefined) throw usage("there is no terminal to ask", "confirm with --yes");
-  if (!/^y(es)?$/i.test(answer))
-    throw usage("the answer was not yes", "run the command again when you are ready");
 }
 
 async function save(client: ApiClient, output: BackupOutput): Promise<void> {

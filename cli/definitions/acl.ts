@@ -1,6 +1,6 @@
 /** `heddle acl`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 export function defineAcl(program: Command): void {
   const acl = define(
@@ -77,7 +77,7 @@ function defineTokens(acl: Command): void {
   )
     .argument("[accessor]", "accessor ID of the token, as listed by `heddle acl token ls`")
     .action(async (id, options) => (await load()).show(id, options));
-  remote(define(token, "rm", "delete a token", "heddle acl token rm ID"))
+  asksFirst(remote(define(token, "rm", "delete a token", "heddle acl token rm ID")))
     .argument("<accessor>", "accessor ID of the token, as listed by `heddle acl token ls`")
     .action(async (id, options) => (await load()).remove(id, options));
 }

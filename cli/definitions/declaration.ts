@@ -1,6 +1,6 @@
 /** `heddle plan`, `heddle apply` and `heddle set`. */
 import { type Command, Option } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 import { thenWait, waitOptions } from "./wait.ts";
 
 const commands = () => import("../commands/declaration.ts");
@@ -39,21 +39,26 @@ export function defineDeclaration(program: Command): void {
     .option("--types", "print the TypeScript types of a declaration")
     .action(async (path, options) => (await commands()).plan(path, options));
   waitOptions(
-    remote(
-      define(
-        program,
-        "apply",
-        "make the fabric match a declaration file; the servers then undo manual changes to its objects",
-        "heddle apply fabric.yaml",
-        "heddle apply fabric.yaml --plan 3f9a1c07be52",
-        "heddle apply fabric.yaml --wait",
+    asksFirst(
+      remote(
+        define(
+          program,
+          "apply",
+          "make the fabric match a declaration file; the servers then undo manual changes to its objects",
+          "heddle apply fabric.yaml",
+          "heddle apply fabric.yaml --plan 3f9a1c07be52",
+          "heddle apply fabric.yaml --yes --wait",
+        ),
       ),
     ),
   )
     .argument("<file>", file)
     .option("--adopt", adopt)
     .option("--replace", replace)
-    .option("--plan <id>", "ID that `heddle plan` printed; stop if anything has changed since")
+    .option(
+      "--plan <id>",
+      "ID that `heddle plan` printed; stop if anything has changed since, and do not ask",
+    )
     .action((path, options) => thenWait(options, async () => (await commands()).apply(path, options)));
   const set = define(
     program,
@@ -64,22 +69,21 @@ export function defineDeclaration(program: Command): void {
   remote(define(set, "ls", "list sets", "heddle set ls")).action(async (options) =>
     (await commands()).list(options),
   );
-  remote(
-    define(
-      set,
-      "rm",
-      "delete a set and all objects in it, such as networks, policies and keys",
-      "heddle set rm shop --dry-run",
-      "heddle set rm shop",
+  asksFirst(
+    remote(
+      define(
+        set,
+        "rm",
+        "delete a set and all objects in it, such as networks, policies and keys",
+        "heddle set rm shop --dry-run",
+        "heddle set rm shop",
+      ),
     ),
   )
     .argument("<name>", "name of the set")
-    .addOption(
-      new Option(
-        "--keep",
-        "delete only the set; its objects stay, and manual changes to them are no longer undone",
-      ).conflicts("dryRun"),
+    .option(
+      "--keep",
+      "delete only the set; its objects stay, and manual changes to them are no longer undone",
     )
-    .option("--dry-run", "show what would be removed")
     .action(async (name, options) => (await commands()).remove(name, options));
 }

@@ -1,16 +1,18 @@
 /** `heddle forget`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 export function defineForget(program: Command): void {
-  remote(
-    define(
-      program,
-      "forget",
-      "remove machines that are lost for good: their servers, their members of etcd and their nodes",
-      "heddle forget s3",
-      "heddle forget --down",
-      "heddle forget --force s2 s3      # after heddle recover quorum",
+  asksFirst(
+    remote(
+      define(
+        program,
+        "forget",
+        "remove machines that are lost for good: their servers, their members of etcd and their nodes",
+        "heddle forget s3",
+        "heddle forget --down",
+        "heddle forget --force s2 s3      # after heddle recover quorum",
+      ),
     ),
   )
     .argument("[name...]", "names of the machines")

@@ -1,6 +1,6 @@
 /** `heddle kv`. */
 import type { Command } from "commander";
-import { define, remote, staleOption } from "./options.ts";
+import { asksFirst, define, remote, staleOption } from "./options.ts";
 
 export function defineKv(program: Command): void {
   const kv = define(
@@ -44,7 +44,9 @@ export function defineKv(program: Command): void {
     .argument("[prefix]", "prefix of the keys (default: all keys)")
     .addOption(staleOption())
     .action(async (prefix, options) => (await import("../commands/kv.ts")).list(prefix, options));
-  remote(define(kv, "rm", "delete a key", "heddle kv rm config/color", "heddle kv rm config/ --recurse"))
+  asksFirst(
+    remote(define(kv, "rm", "delete a key", "heddle kv rm config/color", "heddle kv rm config/ --recurse")),
+  )
     .argument("<key>", "key to delete; with --recurse, prefix of the keys")
     .option("--recurse", "delete every key that starts with <key>")
     .action(async (key, options) => (await import("../commands/kv.ts")).remove(key, options));

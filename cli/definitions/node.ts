@@ -1,6 +1,6 @@
 /** `heddle node`. */
 import type { Command } from "commander";
-import { define, remote, runDirOption } from "./options.ts";
+import { asksFirst, define, remote, runDirOption } from "./options.ts";
 
 export function defineNode(program: Command): void {
   const node = define(program, "node", "manage the nodes of the fabric", "heddle node ls");
@@ -36,13 +36,15 @@ export function defineNode(program: Command): void {
     .option("--force", "disconnect the containers that are still attached")
     .option("--json", "print JSON")
     .action(async (options) => (await import("../commands/node-leave.ts")).leave(options));
-  remote(
-    define(
-      node,
-      "forget",
-      "remove a node that is gone for good; its addresses become free when its lease ends (see `heddle lease`)",
-      "heddle node forget node-3",
-      "heddle node forget node-3 node-4",
+  asksFirst(
+    remote(
+      define(
+        node,
+        "forget",
+        "remove a node that is gone for good; its addresses become free when its lease ends (see `heddle lease`)",
+        "heddle node forget node-3",
+        "heddle node forget node-3 node-4",
+      ),
     ),
   )
     .argument("<name...>", "names of the nodes")

@@ -67,6 +67,13 @@ export function configurable(
   );
 }
 
+/** Options of every command that can delete or replace what its arguments do not name; it calls `confirm`. */
+export function asksFirst(command: Command): Command {
+  return command
+    .option("--dry-run", "print the changes without making them")
+    .option("--yes", "do not ask before deleting or replacing what the arguments do not name");
+}
+
 /** Options of every command that opens a store. */
 export function stored(command: Command): Command {
   return command

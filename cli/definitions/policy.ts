@@ -1,6 +1,6 @@
 /** `heddle policy`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 import { defineSuggest } from "./policy-suggest.ts";
 import { thenWait, waitOptions } from "./wait.ts";
 
@@ -58,16 +58,18 @@ export function definePolicy(program: Command): void {
     )
     .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
   waitOptions(
-    remote(
-      define(
-        policy,
-        "rm",
-        "delete policies by name, or those of the files that `heddle policy apply` took, in one change",
-        "heddle policy rm db-access",
-        "heddle policy rm shop/db-access",
-        "heddle policy rm --wait policies.yaml",
-        "helm template shop ./chart | heddle policy rm --network shop -",
-        "heddle policy rm 'prod:*'",
+    asksFirst(
+      remote(
+        define(
+          policy,
+          "rm",
+          "delete policies by name, or those of the files that `heddle policy apply` took, in one change",
+          "heddle policy rm db-access",
+          "heddle policy rm shop/db-access",
+          "heddle policy rm --wait policies.yaml",
+          "helm template shop ./chart | heddle policy rm --network shop -",
+          "heddle policy rm 'prod:*'",
+        ),
       ),
     ),
   )

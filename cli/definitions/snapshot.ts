@@ -1,6 +1,6 @@
 /** `heddle snapshot`. */
 import type { Command } from "commander";
-import { configurable, define, remote, stored } from "./options.ts";
+import { asksFirst, configurable, define, remote, stored } from "./options.ts";
 
 export function defineSnapshot(program: Command): void {
   const snapshot = define(
@@ -40,16 +40,18 @@ export function defineSnapshot(program: Command): void {
     )
     .action(async (file, _, command) => (await import("../commands/snapshot.ts")).save(file, command));
   withStore(
-    remote(
-      define(
-        snapshot,
-        "restore",
-        "restore keys, policies or all user data into the running fabric, or fill an empty store from a complete backup",
-        "heddle snapshot restore complete.snap --prefix shop/ --dry-run",
-        "heddle snapshot restore complete.snap --key shop/color --policy shop/db-access",
-        "heddle snapshot restore backup.snap",
-        "age -d -i key.txt complete.snap.age | heddle snapshot restore - --user-data",
-        "heddle snapshot restore complete.snap --store sqlite:/var/lib/heddle/store.sqlite",
+    asksFirst(
+      remote(
+        define(
+          snapshot,
+          "restore",
+          "restore keys, policies or all user data into the running fabric, or fill an empty store from a complete backup",
+          "heddle snapshot restore complete.snap --prefix shop/ --dry-run",
+          "heddle snapshot restore complete.snap --key shop/color --policy shop/db-access",
+          "heddle snapshot restore backup.snap",
+          "age -d -i key.txt complete.snap.age | heddle snapshot restore - --user-data",
+          "heddle snapshot restore complete.snap --store sqlite:/var/lib/heddle/store.sqlite",
+        ),
       ),
     ),
   )
@@ -69,7 +71,6 @@ export function defineSnapshot(program: Command): void {
       "--adopt",
       "also restore the entries whose tenant is gone or is another one by now; the current owner of their names gets them",
     )
-    .option("--dry-run", "show what would be created, changed, deleted and left alone, and change nothing")
     .addHelpText(
       "after",
       `

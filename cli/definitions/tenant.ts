@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
 import { denyHelp, dockerHelp, ipv6Help, metadataHelp, swarmHelp } from "./network.ts";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
 const quotaHelp = `quotas, each a number or \`default\`; key-bytes also takes a size such as 64MiB: ${quotaNames
@@ -65,18 +65,18 @@ export function defineTenant(program: Command): void {
     .argument("<name>", "name of the tenant")
     .requiredOption("--quota <name=value...>", quotaHelp)
     .action(async (name, options) => (await load()).update(name, options));
-  remote(
-    define(
-      tenant,
-      "rm",
-      "remove a tenant with its tokens, networks, keys and everything else that it owns",
-      "heddle tenant rm physics",
-      "heddle tenant rm physics --dry-run",
+  asksFirst(
+    remote(
+      define(
+        tenant,
+        "rm",
+        "remove a tenant with its tokens, networks, keys and everything else that it owns",
+        "heddle tenant rm physics",
+        "heddle tenant rm physics --dry-run",
+      ),
     ),
   )
     .argument("<name>", "name of the tenant")
-    .option("--dry-run", "only list what the tenant owns")
-    .option("--yes", "do not ask")
     .action(async (name, options) => (await load()).remove(name, options));
   defineToken(tenant);
 }
@@ -108,12 +108,14 @@ function defineToken(tenant: Command): void {
   remote(define(token, "ls", "list the tokens without their secrets", "heddle tenant token ls"))
     .option("--tenant <name>", "only those of this tenant")
     .action(async (options) => (await loadToken()).list(options));
-  remote(
-    define(
-      token,
-      "rm",
-      "revoke a token, and all tokens that were created with it",
-      "heddle tenant token rm 5f0c1a52-8f4e-4d1b-9c57-3e2a6b7d9f10",
+  asksFirst(
+    remote(
+      define(
+        token,
+        "rm",
+        "revoke a token, and all tokens that were created with it",
+        "heddle tenant token rm 5f0c1a52-8f4e-4d1b-9c57-3e2a6b7d9f10",
+      ),
     ),
   )
     .argument("<id>", "ID of the token, as `ls` shows it")

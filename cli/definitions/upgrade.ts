@@ -1,6 +1,6 @@
 /** `heddle upgrade`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 export function defineUpgrade(program: Command): void {
   const upgrade = define(
@@ -9,18 +9,18 @@ export function defineUpgrade(program: Command): void {
     "end an upgrade of the fabric, after you have installed the new release on all hosts",
     "heddle upgrade finish --dry-run",
   );
-  remote(
-    define(
-      upgrade,
-      "finish",
-      "save a complete backup, shut the previous release out, and migrate the store; until then, a rollback is a downgrade of the package",
-      "heddle upgrade finish --dry-run",
-      "heddle upgrade finish",
-      "heddle upgrade finish --yes --backup - > before-upgrade-$(date +%s).backup",
+  asksFirst(
+    remote(
+      define(
+        upgrade,
+        "finish",
+        "save a complete backup, shut the previous release out, and migrate the store; until then, a rollback is a downgrade of the package",
+        "heddle upgrade finish --dry-run",
+        "heddle upgrade finish",
+        "heddle upgrade finish --yes --backup - > before-upgrade-$(date +%s).backup",
+      ),
     ),
   )
-    .option("--dry-run", "only show what would change")
-    .option("--yes", "do not ask")
     .option(
       "--backup <file>",
       "file for the backup, or - for standard output (default: a new file in the server's data directory)",

@@ -143,7 +143,7 @@ describe("with a server and an agent", () => {
     expect(sh("$heddle restore all.age --user-data").stderr).toContain("pipe it through `age -d`");
     for (const restore of [
       "age -d -i key all.age | $heddle restore - --user-data",
-      "$heddle restore - < user.gz",
+      "$heddle restore - --yes < user.gz",
     ]) {
       request("DELETE", "kv/shop/color");
       expect(sh(restore).stdout).toMatch(/^restored (from )?standard input/m);

@@ -87,7 +87,7 @@ test("a key that is changed by hand stops a planned apply, and is restored and r
   expect(heddle("status", "--http", `unix:${join(h1.runDir, "server.sock")}`).stdout).toContain(
     "restored key shop/k1",
   );
-  expect(heddle("apply", file).stdout).toContain("set shop: 2 changed, 1 removed, 12 unchanged");
+  expect(heddle("apply", file, "--yes").stdout).toContain("set shop: 2 changed, 1 removed, 12 unchanged");
   expect([await value("shop/k1"), await value("shop/k2")]).toEqual(["new", ""]);
 });
 
@@ -155,7 +155,7 @@ test("commands warn before a policy, a secret or a set loses its effect", () => 
   expect(heddle("set", "rm", "late", "--keep").stderr).toContain("no longer marked as secrets");
   expect(heddle("plan", "--import", "--prefix", "late").stderr).toContain("1 key in clear text");
   heddle("apply", join(h2.dataDir, "late.yaml"), "--adopt");
-  expect(heddle("snapshot", "restore", snapshot).stdout).toContain("the snapshot lacks: late.");
+  expect(heddle("snapshot", "restore", snapshot, "--yes").stdout).toContain("the snapshot lacks: late.");
 });
 
 test("the types accept a module, and find its mistakes", () => {
@@ -173,7 +173,7 @@ test("the types accept a module, and find its mistakes", () => {
 
 /** Removes the set as soon as that is allowed, and checks that nothing is left of it. */
 async function removeSet(): Promise<void> {
-  await expect.poll(() => heddle("set", "rm", "shop"), slowPoll).toMatchObject({ status: 0 });
+  await expect.poll(() => heddle("set", "rm", "shop", "--yes"), slowPoll).toMatchObject({ status: 0 });
   expect(heddle("set", "ls", "--json").stdout).toBe("[]\n");
   expect(heddle("plan", "--import").stdout).toBe(before);
   expect((await cluster.http(h1, "GET", "/v1/catalog/nodes")).body).not.toContain("external");

@@ -162,7 +162,7 @@ export function testEveryFeature(
       expect(run(there(), "ipam", "show", id)).toContain("10.33.0.0/16");
       run(there(), "kv", "put", `${id}/color`, "red");
       await expect.poll(() => run(here(), "kv", "get", `${id}/color`), commandPoll).toContain("blue");
-      run(here(), "set", "rm", id);
+      run(here(), "set", "rm", id, "--yes");
     });
 
     test("a new token has its rights at another server, and a snapshot brings a key back", async () => {

@@ -354,7 +354,7 @@ test("a declaration adds, changes and removes peers by their public keys", async
   const path = join(other.dataDir, "peers.json");
   const apply = (...peers: readonly object[]) => {
     writeFileSync(path, JSON.stringify({ set: "people", peers }));
-    return heddle(other, "apply", path, "--wait");
+    return heddle(other, "apply", path, "--yes", "--wait");
   };
   const db7 = { name: "db7", network: "demo", via: "h1", publicKey };
   expect(apply(db7, { ...db7, name: "db8" }).stderr).toContain("has this public key");

@@ -402,7 +402,7 @@ test("it observes the same after the other tenant was added again, and a backup 
   const backup = join(s2.dataDir, "backup");
   s2.run(s2.heddle("snapshot", "save", backup));
   heddleAs("genomics", "kv", "put", "genomics/later", "lost");
-  s2.run(s2.heddle("snapshot", "restore", backup));
+  s2.run(s2.heddle("snapshot", "restore", backup, "--yes"));
   await allApplied(s2);
   expect(heddleAs("genomics", "kv", "ls", "genomics/")).not.toContain("later");
   await expectAsAlone();

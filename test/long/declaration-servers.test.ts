@@ -62,6 +62,6 @@ test("a manual change at one server is undone, and the other server removes the 
   );
   await expect.poll(() => new Set(values())).toEqual(new Set([declared]));
   expect(fabric.component("s1", "registry")?.state).toBe("ok");
-  expect((await heddle("s2", "set", "rm", "app")).status).toBe(0);
+  expect((await heddle("s2", "set", "rm", "app", "--yes")).status).toBe(0);
   expect(values()).toEqual([]);
 });

@@ -29,7 +29,7 @@ async function forgetNode(...options: readonly string[]): Promise<void> {
   await lab.fabric.agent(h2).killHard();
   // With --force, the command is refused until the node is down.
   await expect
-    .poll(() => h1.tryRun(h1.heddle("node", "forget", "h2", ...options)), commandPoll)
+    .poll(() => h1.tryRun(h1.heddle("node", "forget", "h2", "--yes", ...options)), commandPoll)
     .toMatchObject({ status: 0 });
 }
 

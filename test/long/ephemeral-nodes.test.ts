@@ -35,7 +35,7 @@ beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.log
 
 test("node forget says that a running node joins again, which it does with a new lease", async () => {
   const epoch = nodeOf("db1")?.epoch ?? expect.unreachable();
-  expect(heddle("node", "forget", "db1")).toContain("it joins again");
+  expect(heddle("node", "forget", "db1", "--yes")).toContain("it joins again");
   await cluster.fabric.agent(cluster.host("db1")).stop();
   await cluster.startAgent(cluster.host("db1"));
   await expect.poll(() => nodeOf("db1")?.epoch ?? 0, slowly).toBeGreaterThan(epoch);
@@ -43,10 +43,14 @@ test("node forget says that a running node joins again, which it does with a new
 
 test("node forget takes several names, and forget --down takes the other ordinary nodes", async () => {
   for (const name of ["db1", "db2", "db3"]) await cluster.fabric.agent(cluster.host(name)).stop();
-  expect(h1.tryRun(h1.heddle("node", "forget", "db1", "typo")).stderr).toContain('forget node "typo"');
+  expect(h1.tryRun(h1.heddle("node", "forget", "db1", "typo", "--yes")).stderr).toContain(
+    'forget node "typo"',
+  );
   expect(nodes()).toHaveLength(5);
-  expect(heddle("node", "forget", "db1", "db2")).toMatch(/^removed node db1: .*\nremoved node db2: /);
-  await expect.poll(() => heddle("forget", "--down"), slowly).toMatch(/^removed node db3: /);
+  expect(heddle("node", "forget", "db1", "db2", "--yes")).toMatch(
+    /^removed node db1: .*\nremoved node db2: /,
+  );
+  await expect.poll(() => heddle("forget", "--down", "--yes"), slowly).toMatch(/^removed node db3: /);
   expect(nodes().map(({ name }) => name)).toEqual(["h1", "spot"]);
 }, 200_000);
 

@@ -174,7 +174,7 @@ test("the status names a gateway that is down and a port that is taken, but no l
     stderr: expect.stringContaining("may stay connected"),
   });
 
-  expect(other.tryRun(other.heddle("set", "rm", "people"))).toMatchObject({
+  expect(other.tryRun(other.heddle("set", "rm", "people", "--yes"))).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("may keep their access"),
   });

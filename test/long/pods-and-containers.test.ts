@@ -217,7 +217,7 @@ test("commands list the cluster's policies with their origin, and refuse to chan
     "applies to the network default; to change prod:default/web, use kubectl",
   );
   expect(heddle("policy", "rm", "prod:default/db")).toMatchObject(refusal);
-  expect(heddle("policy", "rm", "prod:*").stderr).toContain("remove --kubernetes prod");
+  expect(heddle("policy", "rm", "prod:*", "--yes").stderr).toContain("remove --kubernetes prod");
 });
 
 test("agents that restart without the API server and the server neither open nor cut pods", async () => {
@@ -236,7 +236,8 @@ test("agents that restart without the API server and the server neither open nor
 test("the policies of a cluster that has left the fabric can be removed", async () => {
   await fabric.startServer();
   await pods.prepare(h1);
-  expect(heddle("policy", "rm", "prod:*")).toMatchObject({ status: 0 });
+  expect(heddle("policy", "rm", "prod:*").stderr).toMatch(/^ {2}prod:.*CLI_NOT_CONFIRMED/ms);
+  expect(heddle("policy", "rm", "prod:*", "--yes")).toMatchObject({ status: 0 });
   expect(heddle("policy", "ls").stdout).not.toContain("prod:");
   await closes(report, db);
 });

@@ -96,7 +96,7 @@ function fileOf(content: object): string {
 const policyApply = (items: readonly object[]) =>
   heddle("policy", "apply", fileOf({ apiVersion: "v1", kind: "List", items }));
 const apply = (policies: readonly object[], more = {}) =>
-  heddle("apply", "--adopt", fileOf({ set: "shop", policies, ...more }));
+  heddle("apply", "--adopt", "--yes", fileOf({ set: "shop", policies, ...more }));
 const post = async (host: Host, policies: readonly object[]) =>
   expect(await cluster.http(host, "POST", "/v1/heddle/policies", policies)).toMatchObject({ status: 204 });
 const rulesOf = (host: Host) => host.run(["nft", "list", "ruleset"]);
@@ -145,7 +145,7 @@ test("the servers restore the policies of a set", () =>
 test("set rm removes policies", () =>
   traffic.during(
     async () => {
-      await heddle("set", "rm", "shop");
+      await heddle("set", "rm", "shop", "--yes");
       await allApplied(h1);
       for (const host of [h1, h2]) expect(rulesOf(host), host.name).not.toContain("heddle_policy");
     },

@@ -127,7 +127,7 @@ test("the fix of the status gives each tenant its containers and services back",
 
 test("the command restores the predecessor's key only with --adopt", () => {
   const restore = (...options: string[]) =>
-    heddle("snapshot", "restore", join(lab.directory, "all.snap"), "--prefix", "lab/", ...options);
+    heddle("snapshot", "restore", join(lab.directory, "all.snap"), "--prefix", "lab/", "--yes", ...options);
   expect(restore()).toContain("left out 1 entry: tenant lab is not the one of the backup");
   expect(restore("--adopt")).toMatch(/created +key lab\/password/);
 });

@@ -26,6 +26,12 @@ export const cliCodes = [
    */
   "CLI_FILES_REPLACED",
   /**
+   * The command would delete or replace something that its arguments do not name, and got no yes. Nothing was changed.
+   * Fix: Run the command at a terminal, and answer its question. In a script, or if standard input is a pipe, review the
+   * changes with `--dry-run`, and add `--yes`.
+   */
+  "CLI_NOT_CONFIRMED",
+  /**
    * The key, name or node does not exist. Scripts can tell this case from a failure by the exit status.
    * Fix: Check the name; the message says which command lists the existing ones.
    */

@@ -30,7 +30,7 @@ export interface Preview {
 }
 
 /** Names that a list shows; a dry run with `--json` has all of them. */
-const listedMax = 100;
+const previewNamesMax = 100;
 
 /** Returns true if the command may go on, and false after a dry run. @throws CLI_NOT_CONFIRMED */
 export async function confirm(flags: ConfirmFlags, preview: Preview): Promise<boolean> {
@@ -53,6 +53,9 @@ export async function confirm(flags: ConfirmFlags, preview: Preview): Promise<bo
 
 /** Returns a title with one indented line per name. */
 export function listing(title: string, names: readonly string[]): string {
-  const more = names.length > listedMax ? [`… and ${formatNumber(names.length - listedMax)} more`] : [];
-  return [title, ...[...names.slice(0, listedMax), ...more].map((name) => `  ${printable(name)}`)].join("\n");
+  const more =
+    names.length > previewNamesMax ? [`… and ${formatNumber(names.length - previewNamesMax)} more`] : [];
+  return [title, ...[...names.slice(0, previewNamesMax), ...more].map((name) => `  ${printable(name)}`)].join(
+    "\n",
+  );
 }

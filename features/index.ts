@@ -19,7 +19,7 @@ export { type PeerDns, printPeerFile } from "./peers/peer-file.ts";
 export type { Confirmed, PeerChange } from "./peers/server/directory.ts";
 export type { ShownPeer } from "./peers/shown-peer.ts";
 export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
-export { planPurge, purge } from "./purge.ts";
+export { assertJournalFound, planPurge, purge } from "./purge.ts";
 export type { ShownRoute } from "./routes/server/shown-route.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";

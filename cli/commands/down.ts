@@ -19,7 +19,7 @@ import {
   removeCrashRecords,
   runningProcesses,
 } from "../../daemon/index.ts";
-import { isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
+import { assertJournalFound, isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -46,6 +46,7 @@ export async function down(flags: DownFlags): Promise<void> {
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
   if (isRedirected(flags.dataDir) && flags.purge && !flags.force)
     (await loadConsulHost()).assertMayEndRedirect(flags.dataDir);
+  if (flags.purge && !flags.force) await assertJournalFound(flags);
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);

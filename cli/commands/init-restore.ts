@@ -96,7 +96,7 @@ async function checkedBackup(path: string) {
   if (head.version !== 2)
     throw new FabricError(
       "CLI_USAGE",
-      `restore ${file}: the file has user data only; use a backup of \`heddle snapshot save --all\`, such as those in /var/lib/heddle-backup`,
+      `restore ${file}: the file has user data only; use a complete backup, such as those in /var/lib/heddle-backup`,
     );
   await restoreInto("memory", records);
   const keys = records.map(({ key }) => key);

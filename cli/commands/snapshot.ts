@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { packSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
@@ -28,7 +28,7 @@ import { replaceUserData } from "./snapshot-replace.ts";
 
 type RestoreOptions = RemoteOptions & Pick<StoreFlags, "store">;
 type SaveOptions = RestoreOptions & {
-  readonly all?: boolean;
+  readonly userData?: boolean;
   readonly allowEmpty?: boolean;
   readonly every?: string;
   readonly config?: string;
@@ -37,7 +37,7 @@ type SaveOptions = RestoreOptions & {
 
 export async function save(file: string, command: Command): Promise<void> {
   const options = command.opts<SaveOptions>();
-  const { store, all = false, datacenter } = options;
+  const { store, userData, datacenter } = options;
   const job = jobOf(file, options);
   const progress = new Progress("saving");
   const download: Download = async (take) => {
@@ -49,15 +49,15 @@ export async function save(file: string, command: Command): Promise<void> {
       assertExists(store);
       const { access } = await configuredStore(command);
       await withStore(store, access, (open) => saveStore(open, datacenter, write));
-    } else if (all) await connectServer(options).download("/v1/heddle/backup", write);
-    else await connect(options).download("/v1/snapshot?format=consul", write);
+    } else if (userData) await connect(options).download("/v1/snapshot?format=consul", write);
+    else await connectServer(options).download("/v1/heddle/backup", write).catch(offerUserData);
   };
   const write = async () => {
     const output = backupOutput(file);
     if (output.discards && options.every !== undefined)
       throw new FabricError("CLI_USAGE", `save a regular backup: ${output.name} discards it; name a file`);
     const saved = await output.save(download, async ({ records }, path) => {
-      if (all && !options.allowEmpty) await assertNotEmptied(path, records);
+      if (!userData && !options.allowEmpty) await assertNotEmptied(path, records);
     });
     return { ...saved, output };
   };
@@ -79,20 +79,23 @@ export async function save(file: string, command: Command): Promise<void> {
   }
 }
 
+function offerUserData(cause: unknown): never {
+  if (!isFabricError(cause, "API_SOCKET_ONLY")) throw cause;
+  throw new FabricError(cause.code, `${cause.message}, or add --user-data to save only keys and policies`, {
+    cause,
+  });
+}
+
 /** Returns undefined for a backup that no server records. @throws CLI_USAGE */
 function jobOf(file: string, options: SaveOptions): BackupJob | undefined {
-  const { store, all = false, every } = options;
-  const usage = (message: string) => new FabricError("CLI_USAGE", message);
-  if (store !== undefined && !all)
-    throw usage(
-      "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
-    );
+  const { store, userData, every } = options;
   const command = async () => (await configFileOf(options))?.text(backupCommandKey);
-  const isRecorded = all && store === undefined;
+  const isRecorded = !userData && store === undefined;
   if (every === undefined) return isRecorded ? { file, everyMs: undefined, command } : undefined;
   if (!isRecorded)
-    throw usage(
-      `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
+    throw new FabricError(
+      "CLI_USAGE",
+      `save ${file}: --every is for backups through a running server; omit --store`,
     );
   return { file, everyMs: duration("--every", every), command };
 }

@@ -43,11 +43,7 @@ export function defineKubernetes(program: Command): void {
     .requiredOption(...nodeOption)
     .option(...timeoutOption, "1m")
     .action(async (options) => (await commands()).begin(options));
-  step(
-    "finish-removal",
-    "wait until Heddle is removed from all nodes, then delete the record of prepare-store",
-    "--timeout 10m",
-  )
+  step("finish-removal", "wait until Heddle is removed from all nodes", "--timeout 10m")
     .option(...timeoutOption, "4m")
     .action(async (options) => (await commands()).finish(options));
 }

@@ -1,5 +1,5 @@
 /** `heddle snapshot`. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { asksFirst, configurable, define, remote, stored } from "./options.ts";
 
 export function defineSnapshot(program: Command): void {
@@ -16,27 +16,30 @@ export function defineSnapshot(program: Command): void {
       define(
         snapshot,
         "save",
-        "save the user data to a file: keys, rules for key history, network policies, sets, prepared queries and external nodes",
-        "heddle snapshot save backup.snap",
-        "heddle snapshot save --all complete.snap",
-        "heddle snapshot save --all - | age -R recipients.txt > complete.snap.age",
+        "save a complete backup, from which a lost fabric can be restored (run on a server's host)",
+        "heddle snapshot save complete.snap",
+        "heddle snapshot save user.snap --user-data",
+        "heddle snapshot save - | age -R recipients.txt > complete.snap.age",
       ),
     ),
     "only its directories, its store settings and `backup-command` are used",
   )
     .argument("<file>", "snapshot file, or - for standard output")
-    .option(
-      "--all",
-      "save the complete store, including networks, ACL tokens and the CA's key; needed to replace a lost store",
+    .option("--all", "save the complete store, including networks, ACL tokens and the CA's key; the default")
+    .addOption(
+      new Option(
+        "--user-data",
+        "save only keys, rules for key history, network policies, sets, prepared queries and external nodes; works on any host",
+      ).conflicts(["all", "every", "allowEmpty", "store"]),
     )
     .option(
       "--every <duration>",
-      "with --all: interval of the job that runs this command, for example 1h; `heddle status --fabric` then reports a failed or missing backup, and the `backup-command` of the configuration file gets the file",
+      "interval of the job that runs this command, for example 1h; `heddle status --fabric` then reports a failed or missing backup, and the `backup-command` of the configuration file gets the file",
     )
     .option("--datacenter <name>", "with --store: name of the datacenter that the store belongs to", "dc1")
     .option(
       "--allow-empty",
-      "with --all: save even if the store has lost the nodes or networks of the previous backup in the same directory",
+      "save even if the store has lost the nodes or networks of the previous backup in the same directory",
     )
     .action(async (file, _, command) => (await import("../commands/snapshot.ts")).save(file, command));
   withStore(
@@ -48,7 +51,7 @@ export function defineSnapshot(program: Command): void {
           "restore keys, policies or all user data into the running fabric, or fill an empty store from a complete backup",
           "heddle snapshot restore complete.snap --prefix shop/ --dry-run",
           "heddle snapshot restore complete.snap --key shop/color --policy shop/db-access",
-          "heddle snapshot restore backup.snap",
+          "heddle snapshot restore user.snap",
           "age -d -i key.txt complete.snap.age | heddle snapshot restore - --user-data",
           "heddle snapshot restore complete.snap --store sqlite:/var/lib/heddle/store.sqlite",
         ),
@@ -78,13 +81,13 @@ With --key, --prefix, --policy or --user-data, the command restores the chosen d
 into the running fabric. It deletes nothing without --prune. Addresses, the nodes of the fabric, sessions, sets, ACLs and
 the CA stay as they are.
 
-Without these options, a snapshot of the user data replaces all keys, rules for key history, network policies, sets,
+Without these options, a snapshot that was saved with --user-data replaces all keys, rules for key history, network policies, sets,
 prepared queries and external nodes. Those that the file lacks are deleted. ACL tokens, ACL policies and the policies from
 Kubernetes stay.
 
 Both ways leave out the entries that would pass to another tenant or to the operator, and name their tenants.
 
-Without these options, a complete backup, saved with --all, is written directly into an empty store. Name that store with
+Without these options, a complete backup is written directly into an empty store. Name that store with
 --store, or in the configuration file.`,
     )
     .action(async (file, _, command) => (await import("../commands/snapshot.ts")).restore(file, command));

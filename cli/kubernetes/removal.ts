@@ -5,7 +5,7 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
-import { type Installation, ifFound, leasesPath, podsPath, storeName } from "./installation.ts";
+import { type Installation, ifFound, podsPath } from "./installation.ts";
 
 export interface RemovalOptions extends Installation {
   readonly clock: Clock;
@@ -36,7 +36,7 @@ export function beginRemoval(options: RemovalOptions, node: string): Promise<voi
   });
 }
 
-/** Waits until all nodes are clean, then deletes the record of the store. Returns their number. @throws CLI_CONFLICT */
+/** Waits until all nodes are clean. The store and its record stay. Returns their number. @throws CLI_CONFLICT */
 export async function finishRemoval(options: RemovalOptions): Promise<number> {
   let clean = 0;
   await waitFor(options, "remove Heddle", async () => {
@@ -48,7 +48,6 @@ export async function finishRemoval(options: RemovalOptions): Promise<number> {
     const nodes = someOf(waiting.map(({ spec }) => spec.nodeName ?? "unscheduled"));
     return `${count(status.desiredNumberScheduled - clean, "node is", "nodes are")} not clean (${nodes}); start or delete them, and repeat the removal`;
   });
-  await ifFound(options.client.request("DELETE", `${leasesPath(options)}/${storeName}`));
   return clean;
 }
 

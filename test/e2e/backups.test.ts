@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -135,11 +135,11 @@ describe("with a server and an agent", () => {
   test("a backup goes through pipes, also encrypted or compressed, but never to a terminal", () => {
     const sh = (line: string) => shell(`cd ${server.dataDir}; ${line}`);
     sh("age-keygen -o key; age-keygen -y key > recipient");
-    expect(sh("$heddle save --all - | age -R recipient > all.age")).toMatchObject({
+    expect(sh("$heddle save - | age -R recipient > all.age")).toMatchObject({
       status: 0,
       stderr: expect.stringMatching(/^saved to standard output: /),
     });
-    expect(sh("$heddle save - | gzip > user.gz").status).toBe(0);
+    expect(sh("$heddle save - --user-data | gzip > user.gz").status).toBe(0);
     expect(sh("$heddle restore all.age --user-data").stderr).toContain("pipe it through `age -d`");
     for (const restore of [
       "age -d -i key all.age | $heddle restore - --user-data",
@@ -153,9 +153,16 @@ describe("with a server and an agent", () => {
       expect(sh(`script -qec "$heddle ${line}" /dev/null < /dev/null`).stdout).toMatch(
         /heddle: .* is a terminal/,
       );
-    expect(onNode(rootToken, "snapshot", "save", "--all", "-").stderr).toContain(
-      "save a complete backup: only",
+  });
+
+  test("a node that cannot save a complete backup saves less only on request", () => {
+    const file = join(node.dataDir, "user.snap");
+    expect(onNode(rootToken, "snapshot", "save", file).stderr).toMatch(
+      /save a complete backup: only.*--user-data/,
     );
+    expect(existsSync(file)).toBe(false);
+    expect(onNode(rootToken, "snapshot", "save", file, "--user-data").status).toBe(0);
+    expect(node.run(heddleCommand("snapshot", "inspect", file))).not.toContain("complete store");
   });
 
   test("the backup-command gets each regular backup, and its failure is a problem until it is corrected", async () => {

@@ -1,8 +1,9 @@
 /**
  * The command line as an operator uses it: mistakes, repeated commands, missing privileges and kills.
  */
-import { chmodSync, mkdtempSync, readdirSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync, renameSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { journalPath } from "../../daemon/index.ts";
 import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -233,6 +234,10 @@ describe("heddle up", () => {
     expect(difference(whileRunning, host.snapshot())).toEqual([]);
     expect(process.running).toBe(true);
 
+    const misled = host.tryRun(host.heddle("down", "--purge", "--data-dir", `${host.dataDir}-typo`));
+    expect(misled).toMatchObject({ status: 1, stderr: expect.stringContaining("with --data-dir") });
+    expect([process.running, difference(whileRunning, host.snapshot())]).toEqual([true, []]);
+
     expect(running("down", "--purge", "--json").status).toBe(0);
     expect(await process.ended).toBe(0);
     expect(difference(before, host.snapshot())).toEqual([]);
@@ -240,6 +245,22 @@ describe("heddle up", () => {
       status: 0,
       stdout: expect.stringContaining("nothing to do"),
     });
+  });
+
+  test("a purge after the loss of the journal needs --force", async () => {
+    const process = await up();
+    await joined(host);
+    await process.stop();
+    const journal = journalPath(host.dataDir);
+    renameSync(journal, `${journal}.aside`);
+    expect(running("down", "--purge")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("--force"),
+    });
+    expect(running("down", "--purge", "--force").stdout).toContain("ip link del");
+    renameSync(`${journal}.aside`, journal);
+    expect(running("down", "--purge").status).toBe(0);
+    expect(difference(before, host.snapshot())).toEqual([]);
   });
 
   test("is not kept alive by the timeouts of a first start and of a status request", async () => {

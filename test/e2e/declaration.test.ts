@@ -150,7 +150,7 @@ test("commands warn before a policy, a secret or a set loses its effect", () => 
     "back/closed would no longer be enforced",
   );
   const snapshot = join(h2.dataDir, "shop.snap");
-  heddle("snapshot", "save", snapshot);
+  heddle("snapshot", "save", snapshot, "--user-data");
   heddle("apply", save("late.yaml", "set: late\nkeys: { late: { secretFile: password.txt } }"));
   expect(heddle("set", "rm", "late", "--keep").stderr).toContain("no longer marked as secrets");
   expect(heddle("plan", "--import", "--prefix", "late").stderr).toContain("1 key in clear text");

@@ -171,7 +171,7 @@ export function testEveryFeature(
         SecretID: string;
       };
       const snapshot = join(here().dataDir, `${id}.snap`);
-      run(here(), "snapshot", "save", snapshot);
+      run(here(), "snapshot", "save", snapshot, "--user-data");
       run(there(), "kv", "rm", id);
       run(here(), "snapshot", "restore", snapshot, "--key", id);
       await allApplied(here());

@@ -400,7 +400,7 @@ test("the operator sees both tenants, and removes one only after its containers"
 test("it observes the same after the other tenant was added again, and a backup was restored", async () => {
   await deploy("genomics");
   const backup = join(s2.dataDir, "backup");
-  s2.run(s2.heddle("snapshot", "save", backup));
+  s2.run(s2.heddle("snapshot", "save", backup, "--user-data"));
   heddleAs("genomics", "kv", "put", "genomics/later", "lost");
   s2.run(s2.heddle("snapshot", "restore", backup, "--yes"));
   await allApplied(s2);

@@ -302,7 +302,7 @@ describe("the removal", () => {
     expect(begin("cp3").status).toBe(0);
   });
 
-  test("names the nodes that are not clean, and deletes the record of the store after the last one", () => {
+  test("names the nodes that are not clean, and keeps the record of the store", () => {
     const setReady = (numberReady: number) =>
       api.request("PATCH", `${daemonSets}/heddle-removal/status`, {
         status: { observedGeneration: 1, desiredNumberScheduled: 2, numberReady },
@@ -314,9 +314,8 @@ describe("the removal", () => {
       status: 1,
       stderr: expect.stringContaining("1 node is not clean (cp2)"),
     });
-    expect(exists("lease/heddle-store")).toBe(true);
     setReady(2);
     expect(removal("finish-removal").stdout).toBe("2 nodes are clean\n");
-    expect(exists("lease/heddle-store")).toBe(false);
+    expect(exists("lease/heddle-store")).toBe(true);
   });
 });

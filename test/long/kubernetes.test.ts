@@ -515,7 +515,7 @@ describe("three servers", () => {
 });
 
 describe("the removal", () => {
-  test("leaves no link, route, rule or file of Heddle on the nodes", async () => {
+  test("leaves no link, route, rule or file of Heddle on the nodes, except the store", async () => {
     const removal = join(examples, "removal/heddle-removal.yaml");
     release.uninstall("--no-hooks");
     const steps = [
@@ -526,6 +526,11 @@ describe("the removal", () => {
     for (const step of steps)
       expect(await cluster.api.kubectlAsync(step, { timeoutMs: settleMaxMs })).toMatchObject({ status: 0 });
     await expect.poll(heddlePods).toEqual([]);
+    for (const node of cluster.nodes) {
+      expect(node.run(["ls", "/var/lib/heddle-server"])).toContain("etcd");
+      node.run(["rm", "-r", "/var/lib/heddle-server"]);
+    }
+    release.kubectl("delete", "lease", "heddle-store");
     await expect.poll(() => cluster.nodes.map(stateOf)).toEqual(statesBefore);
   });
 });

@@ -234,8 +234,8 @@ test("init --restore brings the fabric back at another address, and no address i
   worker.run(["heddle", "join", setUp("init").join]);
   const secret = readFileSync(inMachine("etc/heddle/admin.token"), "utf8").trim();
   heddle("kv", "put", "motto", "kept");
-  heddle("snapshot", "save", "/srv/user");
-  heddle("snapshot", "save", "--all", "/srv/all");
+  heddle("snapshot", "save", "--user-data", "/srv/user");
+  heddle("snapshot", "save", "/srv/all");
   const restore = ["init", "--restore", "/srv/all", "--advertise", movedAddress];
   expect(refusal(...restore)).toContain("this machine already has a fabric");
   heddle("snapshot", "restore", "/srv/all", "--user-data");

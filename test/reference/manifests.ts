@@ -44,7 +44,7 @@ ${origin}
 ${rendered("--no-hooks")}`,
   // In a folder of its own, so that `kubectl apply -f examples/kubernetes` does not apply it.
   "removal/heddle-removal.yaml":
-    () => `# Disconnects all pods and deletes Heddle's state and data on all nodes. Adapt the image, then:
+    () => `# Disconnects all pods and removes Heddle from all nodes, except its store. Adapt the image, then:
 #   kubectl delete -f heddle.yaml
 #   kubectl apply -f heddle-removal.yaml
 #   kubectl -n kube-system wait job/heddle-removal --for=condition=complete --timeout=5m

@@ -84,7 +84,8 @@ export const daemonCodes = [
    */
   "DAEMON_OPTION_INVALID",
   /**
-   * Heddle could not remove everything from the host. The message names the first thing that is left.
+   * Heddle could not remove everything from the host. The message names the first thing that is left. A purge also
+   * refuses to begin if its data directory is not that of the agent which has set up this host.
    * Fix: Correct the cause and run the purge again.
    */
   "DAEMON_PURGE_INCOMPLETE",

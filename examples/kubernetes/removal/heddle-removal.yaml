@@ -1,4 +1,4 @@
-# Disconnects all pods and deletes Heddle's state and data on all nodes. Adapt the image, then:
+# Disconnects all pods and removes Heddle from all nodes, except its store. Adapt the image, then:
 #   kubectl delete -f heddle.yaml
 #   kubectl apply -f heddle-removal.yaml
 #   kubectl -n kube-system wait job/heddle-removal --for=condition=complete --timeout=5m
@@ -26,8 +26,6 @@ rules:
   # Wait until the agents are gone, and until every node is clean.
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [heddle-agent, heddle-removal], verbs: [get] }
   - { apiGroups: [""], resources: [pods], verbs: [list] }
-  # Let the next installation start a new fabric.
-  - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [heddle-store], verbs: [delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -100,15 +98,16 @@ spec:
         - name: purge
           image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
-          args: [down, --purge, --data-dir=/host/var/lib/heddle-agent]
+          args: [down, --purge, --force, --data-dir=/host/var/lib/heddle-agent]
           securityContext: { privileged: true }
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
             - { name: run, mountPath: /run/heddle }
+        # The store in /var/lib/heddle-server stays.
         - name: remove-data
           image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
-          command: [rm, -rf, /host/var/lib/heddle-agent, /host/var/lib/heddle-server]
+          command: [rm, -rf, /host/var/lib/heddle-agent]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -18,8 +18,6 @@ rules:
   # Wait until the agents are gone, and until every node is clean.
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [heddle-agent, heddle-removal], verbs: [get] }
   - { apiGroups: [""], resources: [pods], verbs: [list] }
-  # Let the next installation start a new fabric.
-  - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [heddle-store], verbs: [delete] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -65,14 +63,15 @@ spec:
             - { name: cni-conf, mountPath: /etc/cni/net.d }
         - name: purge
           {{- include "heddle.image" . | nindent 10 }}
-          args: [down, --purge, --data-dir=/host/var/lib/heddle-agent]
+          args: [down, --purge, --force, --data-dir=/host/var/lib/heddle-agent]
           securityContext: { privileged: true }
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
             - { name: run, mountPath: /run/heddle }
+        # The store in /var/lib/heddle-server stays.
         - name: remove-data
           {{- include "heddle.image" . | nindent 10 }}
-          command: [rm, -rf, /host/var/lib/heddle-agent, /host/var/lib/heddle-server]
+          command: [rm, -rf, /host/var/lib/heddle-agent]
           {{- include "heddle.root" (list "DAC_OVERRIDE") | nindent 10 }}
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }

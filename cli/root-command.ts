@@ -6,6 +6,7 @@ import { isRole, roles } from "./config/roles.ts";
 import { helpLayout } from "./definitions/help.ts";
 import { defineProcesses } from "./definitions/processes.ts";
 import { defineServers } from "./definitions/servers.ts";
+import { assertDependenciesGiven } from "./dependent-options.ts";
 
 export type Definition = (program: Command) => void;
 
@@ -21,7 +22,11 @@ export function programWith(commands: readonly Definition[]): Command {
     .configureHelp(helpLayout)
     .exitOverride()
     .showHelpAfterError("(run the command with --help to list its arguments and options)");
-  program.hook("preAction", (_, command) => (isRole(command) ? undefined : findPlaces(command)));
+  program.hook("preAction", (_, command) => {
+    if (isRole(command)) return undefined;
+    assertDependenciesGiven(command);
+    return findPlaces(command);
+  });
   for (const define of commands) define(program);
   return program;
 }

@@ -52,7 +52,7 @@ export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts"
 export { markProcess } from "./docker/registrar/process-watch.ts";
 export { type EngineChange, Registrar } from "./docker/registrar/registrar.ts";
 export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
-export { containerName, containerNameCharsMax, shortId } from "./endpoint/container-name.ts";
+export { containerName, containerNameCharsMax, isPodmanRequest, shortId } from "./endpoint/container-name.ts";
 export { containerNetworks } from "./endpoint/container-networks.ts";
 export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.ts";
 export { hasOwnName, nameRecords } from "./endpoint/endpoint-names.ts";

@@ -99,10 +99,10 @@ describe("readPolicies()", () => {
     ["projectcalico.org/v3", "NetworkPolicy"],
     ["crd.projectcalico.org/v1", "GlobalNetworkPolicy"],
     ["policy.networking.k8s.io/v1alpha1", "AdminNetworkPolicy"],
-  ])("names a policy of %s", (apiVersion, kind) => {
+  ])("refuses a policy of %s, also beside others", (apiVersion, kind) => {
     const foreign = json({ ...policy("other"), apiVersion, kind });
-    const note = `file1, line 1: ${kind} "other" of ${apiVersion} is not enforced`;
-    expect(read(foreign, chart).skipped[0]).toContain(note);
+    const note = `file1, line 1: Heddle cannot enforce ${kind} "other" of ${apiVersion}`;
+    expect(() => read(foreign, chart)).toThrow(note);
     expect(() => read(foreign)).toThrow(note);
   });
 

@@ -21,7 +21,7 @@ export interface ManifestFile {
 export interface ReadPolicies {
   /** In the order of the files. */
   readonly policies: readonly KubernetesPolicy[];
-  /** One sentence per policy of another product, and one for all other objects. */
+  /** At most one sentence, which counts the objects that are no policies. */
   readonly skipped: readonly string[];
 }
 
@@ -43,7 +43,6 @@ class ManifestReader {
   readonly #network: string | undefined;
   /** File and line, by network and name. */
   readonly #places = new Map<string, string>();
-  readonly #foreign: string[] = [];
   readonly #otherKinds = new Map<string, number>();
 
   constructor(network: string | undefined) {
@@ -52,7 +51,7 @@ class ManifestReader {
 
   get skipped(): readonly string[] {
     const others = [...this.#otherKinds].map(([kind, count]) => `${count} ${kind}`).join(", ");
-    return others === "" ? this.#foreign : [...this.#foreign, `skipped other objects: ${others}`];
+    return others === "" ? [] : [`skipped other objects: ${others}`];
   }
 
   read(file: ManifestFile): void {
@@ -70,10 +69,8 @@ class ManifestReader {
         if (object.role === "other") {
           this.#otherKinds.set(object.kind, (this.#otherKinds.get(object.kind) ?? 0) + 1);
         } else if (object.role === "foreign policy") {
-          const place = `${file.name}, line ${lineOf(object.path)}`;
-          this.#foreign.push(
-            `${place}: ${object.title} is not enforced; rewrite it as Kubernetes' NetworkPolicy`,
-          );
+          const fix = "rewrite it as Kubernetes' NetworkPolicy, or take it out";
+          throw invalid(file, lineOf(object.path), `Heddle cannot enforce ${object.title}; ${fix}`);
         } else {
           const { data, issues: [issue] = [] } = checkBounded(listedPolicyShape, object.value);
           if (issue) {

@@ -134,6 +134,7 @@ const eventSchema = z.object({
   nodeFilter: text,
   serviceFilter: text,
   tagFilter: text,
+  serviceNodes: z.array(z.string()).exactOptional(),
 });
 
 const querySchema = z.object({

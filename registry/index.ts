@@ -85,6 +85,7 @@ export { checkSchema, nodeSchema, serviceSchema } from "./codec.ts";
 export { type Coordinate, coordinateDimensions, distanceSeconds } from "./coordinate/coordinate.ts";
 export { nearestFirst, type QueryOrigin, sourceNode } from "./coordinate/proximity.ts";
 export { evaluatedGroups } from "./evaluated-groups.ts";
+export { isReceiver } from "./event/event-filters.ts";
 export { formatGoDuration, parseGoDuration } from "./go-duration.ts";
 export {
   type HistoryRule,
@@ -201,7 +202,7 @@ export { assertQuery } from "./query/query-rules.ts";
 export { queryTopic, runQuery } from "./query/run-query.ts";
 export type { RegistryReads } from "./reads.ts";
 export { LinearRegex } from "./regex/linear-regex.ts";
-export { registrationWarnings, tagOverrideWarning } from "./registration-warnings.ts";
+export { registrationWarnings } from "./registration-warnings.ts";
 export { Registry } from "./registry.ts";
 export { RegistryWriter } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";

@@ -190,10 +190,12 @@ export interface EventRecord {
   readonly name: string;
   /** Base64. */
   readonly payload: string;
-  /** Regular expressions for the clients that handle the event; "" matches all. */
+  /** Regular expressions for the nodes that receive the event; "" matches all. */
   readonly nodeFilter: string;
   readonly serviceFilter: string;
   readonly tagFilter: string;
+  /** With a service filter: the nodes that had such a service when the event was fired, in lower case. */
+  readonly serviceNodes?: readonly string[];
 }
 
 /** Makes a prepared query answer every name that begins with the query's own name. */

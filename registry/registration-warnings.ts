@@ -24,8 +24,3 @@ export function registrationWarnings({ name, address, meta = {} }: RegisteredSer
     ofAddress,
   ].filter((each) => each !== undefined);
 }
-
-/** For a service of an agent with `EnableTagOverride`. On a node outside the fabric, nothing restores tags anyway. */
-export function tagOverrideWarning(name: string): string {
-  return `service ${JSON.stringify(name)} has EnableTagOverride, which has no effect: its agent restores its own tags; change them by registering it again there`;
-}

@@ -12,7 +12,7 @@ import { type Compare, readAll, type Store, type Write } from "../store/index.ts
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
 import { encodeLive, withChangeTime } from "./catalog/change-time.ts";
 import { syncCheck, syncCheckId } from "./catalog/sync-check.ts";
-import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
+import { decodeCheck, decodeService, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
 import { eventsMax } from "./event/event-limits.ts";
 import type { EventWriter } from "./event/event-writer.ts";
@@ -136,7 +136,12 @@ export class RegistryWriter implements RegistryWrites {
   async syncNode(node: string, epoch: number, sync: NodeSync): Promise<WriteResult> {
     return this.#perNode.run(node, async () => {
       const stored = sync.full ? await this.#storedBytes(node) : this.#rememberedBytes(node, sync);
-      const desired = desiredBytes(node, sync, stored, this.#clock.wallMs());
+      const desired = desiredBytes(
+        node,
+        sync.full ? withStoredTags(node, sync, stored) : sync,
+        stored,
+        this.#clock.wallMs(),
+      );
       const writes: Write[] = [];
       for (const [key, value] of desired)
         if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
@@ -341,6 +346,28 @@ export class RegistryWriter implements RegistryWrites {
 }
 
 /** Services precede checks, so that a check never enters the catalog before its service. */
+/**
+ * Follows Consul's `EnableTagOverride`: the catalog's tags outlast a full sync. A changed registration arrives as a delta, and
+ * replaces them.
+ */
+function withStoredTags(node: string, sync: NodeSync, stored: ReadonlyMap<string, Uint8Array>): NodeSync {
+  const tagsById = new Map<string, readonly string[]>();
+  for (const { id, name, enableTagOverride } of sync.services) {
+    const bytes = enableTagOverride ? stored.get(serviceKey(node, id)) : undefined;
+    const current = bytes && decodeService(bytes);
+    if (current?.name === name) tagsById.set(id, current.tags);
+  }
+  if (tagsById.size === 0) return sync;
+  return {
+    ...sync,
+    services: sync.services.map((each) => ({ ...each, tags: tagsById.get(each.id) ?? each.tags })),
+    checks: sync.checks.map((each) => ({
+      ...each,
+      serviceTags: tagsById.get(each.serviceId) ?? each.serviceTags,
+    })),
+  };
+}
+
 function desiredBytes(
   node: string,
   sync: NodeSync,

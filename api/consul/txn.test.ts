@@ -246,3 +246,17 @@ test("Consul's npm client runs a transaction", async () => {
   const { Results } = (await consul.transaction.create(operations as never)) as { Results: unknown[] };
   expect(Results).toMatchObject([{ KV: { Key: "a" } }, { KV: { Value: base64("1") } }]);
 });
+
+test.each([
+  ["9007199254740993", 200],
+  ["18446744073709551615", 200],
+  ["18446744073709551616", 400],
+])("a transaction keeps all digits of the flags %s, or refuses them", async (flags, expected) => {
+  const { client, registry } = await startApi();
+  const { status } = await client.exchange(
+    "PUT",
+    "/v1/txn",
+    `[{"KV":{"Verb":"set","Key":"a","Flags":${flags}}}]`,
+  );
+  expect([status, registry.kv("a")?.flags]).toEqual([expected, expected === 200 ? BigInt(flags) : undefined]);
+});

@@ -131,19 +131,20 @@ test("the log contains each warning once", () => {
   expect(logged).toEqual(["first", "second"]);
 });
 
-test("EnableTagOverride causes a warning wherever an agent would restore the tags", async () => {
+test("with EnableTagOverride, the catalog's tags outlast a full sync, but not a new registration", async () => {
   const api = await startApi();
   const Service = { Service: "db", Tags: ["primary"], EnableTagOverride: true };
-  const warned = { status: 200, warning: expect.stringContaining('service "db" has EnableTagOverride') };
-  expect(await call(api, register, { Name: "db", enable_tag_override: true })).toMatchObject(warned);
-  expect(await call(api, "PUT /v1/catalog/register", { Node: "n1", Service })).toMatchObject(warned);
-  expect(await call(api, "PUT /v1/txn", [{ Service: { Verb: "set", Node: "n1", Service } }])).toMatchObject(
-    warned,
-  );
-  const external = await call(api, "PUT /v1/catalog/register", {
-    Node: "ext",
-    Address: "192.0.2.7",
-    Service,
-  });
-  expect(external).toMatchObject({ status: 200, warning: undefined });
+  const accepted = { status: 200, warning: undefined };
+  expect(await call(api, "PUT /v1/catalog/register", { Node: "n1", Service })).toMatchObject(accepted);
+  const stored = () => api.registry.serviceOfNode("n1", "db") ?? expect.unreachable();
+  const epoch = api.registry.node("n1")?.fabric?.epoch ?? expect.unreachable();
+  const tagsAfter = async (full: boolean, change: object) => {
+    await api.writer.syncNode("n1", epoch, { full, services: [{ ...stored(), ...change }], checks: [] });
+    await api.registry.barrier();
+    return stored().tags;
+  };
+  expect(await tagsAfter(true, { tags: ["standby"], port: 5432 })).toEqual(["primary"]);
+  expect(stored().port).toBe(5432);
+  expect(await tagsAfter(false, { tags: ["standby"] })).toEqual(["standby"]);
+  expect(await tagsAfter(true, { tags: ["own"], enableTagOverride: false })).toEqual(["own"]);
 });

@@ -2,12 +2,7 @@
  * Warnings for registrations that are accepted although a part of them will not work. Each response contains the
  * warning in a header that other clients ignore. The log contains it once, because clients register repeatedly.
  */
-import {
-  type RegistryReads,
-  registrationWarnings,
-  type TxnOperation,
-  tagOverrideWarning,
-} from "../../registry/index.ts";
+import { registrationWarnings, type TxnOperation } from "../../registry/index.ts";
 
 /** Registration warnings remembered, so that each is logged once. */
 export const warningsMax = 1000;
@@ -27,16 +22,11 @@ export class Warnings {
   }
 
   /** Returns the same for the services that a transaction writes. */
-  onWrites(
-    operations: readonly TxnOperation[],
-    reads: Pick<RegistryReads, "node">,
-  ): Readonly<Record<string, string>> {
+  onWrites(operations: readonly TxnOperation[]): Readonly<Record<string, string>> {
     return this.headers(
       operations.flatMap((one) => {
         if (one.kind !== "service" || (one.verb !== "set" && one.verb !== "cas")) return [];
-        const { name, node, enableTagOverride } = one.record;
-        const isRestored = enableTagOverride && reads.node(node)?.fabric;
-        return [...registrationWarnings(one.record), ...(isRestored ? [tagOverrideWarning(name)] : [])];
+        return registrationWarnings(one.record);
       }),
     );
   }

@@ -29,7 +29,7 @@ export class BodyFields {
 
   /** Parses a list of objects. @throws API_BAD_REQUEST */
   static parseList(body: Uint8Array): readonly BodyFields[] {
-    const json = parseJson(body);
+    const json = parseJson(body, exactFlags);
     if (!Array.isArray(json)) throw failed("the body must be a list");
     return json.map((item, at) => BodyFields.of(item, `[${at}]`));
   }
@@ -90,13 +90,13 @@ export class BodyFields {
     );
   }
 
-  /** Returns an unsigned 64-bit number. Above 2^53, JSON has already lost the last digits. */
+  /** Returns an unsigned 64-bit number. Above 2^53, only the flags of keys keep all digits. */
   uint(...names: readonly string[]): bigint | undefined {
-    return this.#typed(names, "an unsigned 64-bit number", (value) =>
-      typeof value === "number" && Number.isInteger(value) && value >= 0 && value < 2 ** 64
-        ? BigInt(value)
-        : undefined,
-    );
+    return this.#typed(names, "an unsigned 64-bit number", (value) => {
+      const exact = JSON.isRawJSON(value) ? value.rawJSON : Number.isInteger(value) ? Number(value) : -1;
+      const number = BigInt(exact);
+      return number >= 0n && number < 2n ** 64n ? number : undefined;
+    });
   }
 
   boolean(...names: readonly string[]): boolean | undefined {
@@ -203,9 +203,20 @@ export class BodyFields {
   }
 }
 
-function parseJson(body: Uint8Array): unknown {
+/** Keeps the digits of flags that no JavaScript number can hold. */
+function exactFlags(
+  name: string,
+  value: unknown,
+  { source = "" }: { readonly source?: string } = {},
+): unknown {
+  return /^flags$/i.test(name) && /^\d{16,20}$/.test(source) ? JSON.rawJSON(source) : value;
+}
+
+function parseJson(body: Uint8Array, forLongNumbers?: typeof exactFlags): unknown {
   try {
-    return JSON.parse(decodeText(body));
+    const text = decodeText(body);
+    // A reviver is called for every value, so the usual body goes without.
+    return JSON.parse(text, forLongNumbers && /\d{16}/.test(text) ? forLongNumbers : undefined);
   } catch (error) {
     throw failed(messageOf(error));
   }

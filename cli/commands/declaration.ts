@@ -56,8 +56,6 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
     );
     return;
   }
-  if (options.set !== undefined || options.prefix !== undefined)
-    throw new FabricError("CLI_USAGE", "plan: --set and --prefix need --import; a file names its own set");
   if (path === undefined) throw new FabricError("CLI_USAGE", "plan: give a file, or --import");
   const { send, locate } = await prepare(path, options);
   const found = await send("plan");

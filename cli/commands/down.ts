@@ -40,8 +40,6 @@ const stopTimeoutMs = 15_000;
 const pollMs = 20;
 
 export async function down(flags: DownFlags): Promise<void> {
-  if (flags.deleteEtcdData && !flags.purge)
-    throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
   if (flags.purge && !flags.dryRun)
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
   if (isRedirected(flags.dataDir) && flags.purge && !flags.force)

@@ -37,11 +37,9 @@ export async function ofNode(options: MaintenanceOptions): Promise<void> {
 }
 
 /** @throws CLI_USAGE */
-function isChange({ enable, disable, reason }: MaintenanceOptions): boolean {
+function isChange({ enable, disable }: MaintenanceOptions): boolean {
   if (enable && disable)
     throw new FabricError("CLI_USAGE", "change maintenance: give --enable or --disable, not both");
-  if (reason !== undefined && !enable)
-    throw new FabricError("CLI_USAGE", "change maintenance: --reason needs --enable");
   return enable === true || disable === true;
 }
 

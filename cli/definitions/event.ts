@@ -16,17 +16,26 @@ export function defineEvent(program: Command): void {
       "fire",
       "send an event to every client that watches events",
       "heddle event fire deploy 1.4.2",
+      "heddle event fire deploy 1.4.2 --service '^web$' --tag canary",
     ),
   )
     .argument("<name>", "name of the event")
     .argument("[payload]", "text for the receivers")
-    .option("--node <regex>", "node filter, stored with the event; Heddle does not apply it")
-    .option("--service <regex>", "service filter, stored with the event; Heddle does not apply it")
-    .option("--tag <regex>", "tag filter, stored with the event; Heddle does not apply it")
+    .option("--node <regex>", "only for nodes whose name matches")
+    .option("--service <regex>", "only for nodes that have a service whose name matches")
+    .option("--tag <regex>", "with --service: only if a tag of that service matches")
     .action(async (name, payload, options) =>
       (await import("../commands/event.ts")).fire(name, payload, options),
     );
-  remote(define(event, "ls", "list recent events", "heddle event ls", "heddle event ls --name deploy"))
+  remote(
+    define(
+      event,
+      "ls",
+      "list the recent events for this node",
+      "heddle event ls",
+      "heddle event ls --name deploy",
+    ),
+  )
     .option("--name <name>", "only events with this name")
     .action(async (options) => (await import("../commands/event.ts")).list(options));
 }

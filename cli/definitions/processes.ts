@@ -225,7 +225,7 @@ export function defineProcesses(program: Command): void {
     )
     .option(
       "--force",
-      "with --delete-etcd-data: continue even if this server still votes; with --purge: even without the agent's journal, or between the switch from Consul and its finish",
+      "with --purge: continue even without the agent's journal, or between the switch from Consul and its finish; lets --delete-etcd-data delete the data of a server that still votes",
     )
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));

@@ -141,3 +141,12 @@ test.each([
     );
   },
 );
+
+test.each([
+  ["192.0.2.99", [expect.stringMatching(/another address .*: web \(com.docker.network.host_ipv4\)/)]],
+  ["", []],
+])("differenceRows() reports host_ipv4=%j in a network of an earlier release", (value, expected) => {
+  const optionsOf = () => ({ "com.docker.network.host_ipv4": value });
+  const rows = differenceRows(containers, { ...surroundings, optionsOf });
+  expect(rows.map(({ summary }) => summary)).toEqual(expected);
+});

@@ -352,7 +352,8 @@ function withOptions(
 ): Pick<Difference, "containers" | "show"> {
   const keysOf = ({ attachments }: ContainerFacts) =>
     attachments
-      .flatMap(({ dockerNetwork = "" }) => Object.keys(optionsOf(dockerNetwork)))
+      .flatMap(({ dockerNetwork = "" }) => Object.entries(optionsOf(dockerNetwork)))
+      .flatMap(([key, value]) => (value === "" ? [] : key))
       .filter((key) => key.startsWith(optionPrefix) && counts(key.slice(optionPrefix.length)));
   return {
     containers: containers.filter((each) => keysOf(each).length > 0),

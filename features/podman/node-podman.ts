@@ -3,7 +3,14 @@ import { existsSync, realpathSync } from "node:fs";
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { AgentContext, Dataplane, Owners, TenantProblem } from "../../daemon/agent/index.ts";
-import { EngineClient, isOfPodman, podmanEngineId, Registrar, seenBy } from "../../plugins/index.ts";
+import {
+  EngineClient,
+  isOfPodman,
+  isPodmanRequest,
+  podmanEngineId,
+  Registrar,
+  seenBy,
+} from "../../plugins/index.ts";
 import { containerNameKind } from "../../registry/index.ts";
 import { bridgeAddresses } from "../docker/bridge-addresses.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
@@ -87,7 +94,7 @@ export class NodePodman {
     const registrar = this.#registrar;
     const attached = dataplane.endpoints
       .list()
-      .flatMap((each) => (each.phase === "attached" && each.request.origin.plugin === "podman" ? each : []));
+      .flatMap((each) => (each.phase === "attached" && isPodmanRequest(each.request) ? each : []));
     const ipv6Only = new Set(attached.map(({ request }) => request.containerId));
     for (const { request, addresses } of attached)
       if (addresses.some(({ ip }) => familyOf(ip) === 4)) ipv6Only.delete(request.containerId);

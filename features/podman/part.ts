@@ -7,7 +7,7 @@ import {
   tenantServicesPart,
   underlayPart,
 } from "../../daemon/agent/index.ts";
-import { isOfPodman } from "../../plugins/index.ts";
+import { isOfPodman, isPodmanRequest } from "../../plugins/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import type { NodePodman } from "./node-podman.ts";
 
@@ -27,8 +27,7 @@ export const podmanPart = agentPart({
     let podman: NodePodman | undefined;
     /** Most hosts have no podman, and a connection to its socket starts a process. */
     const openIfUsed = () => {
-      if (opened || !dataplane.endpoints.list().some(({ request }) => request.origin.plugin === "podman"))
-        return;
+      if (opened || !dataplane.endpoints.list().some(({ request }) => isPodmanRequest(request))) return;
       open().catch((error: unknown) => context.log.error({ error }, "podman: follow its containers"));
     };
     const open = () => {

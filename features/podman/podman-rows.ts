@@ -87,7 +87,7 @@ function labelProblems({ requests, policies }: PodmanFacts): Problem[] {
       (names, failure) => ({
         code,
         summary: `podman did not report the labels of ${names} (${JSON.stringify(failure)}), so policies that select by labels close them`,
-        fix: "restart these containers; if that does not help, give their labels as in `--network NAME:app=web`",
+        fix: "restart these containers; if that does not help, give their labels as in `--network NAME:app=web`, or with the CNI backend as in `CNI_ARGS=app=web podman …`",
       }),
     ),
   ];

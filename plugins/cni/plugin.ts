@@ -9,9 +9,9 @@ import { cidrFamily } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
-import { containerName } from "../endpoint/container-name.ts";
+import { containerName, isPodmanRequest } from "../endpoint/container-name.ts";
 import { withinDeadline } from "../endpoint/deadline.ts";
-import type { AttachRequest, CompleteEndpoint, EndpointRef } from "../endpoint/endpoint.ts";
+import type { AttachRequest, CompleteEndpoint, EndpointRef, PodmanSettings } from "../endpoint/endpoint.ts";
 import { endpointLimits } from "../endpoint/options.ts";
 import type { AddressSource, NetworkDirectory } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
@@ -155,10 +155,22 @@ export class CniPlugin {
       labels: labelsOf(config, environment),
       form: delegated ? { kind: "addresses" } : interfaceForm(config, environment),
     };
-    const endpoint = await endpoints.attach(request);
+    const podman = !delegated && isPodmanRequest(request) && (await this.#podmanLabels(request));
+    const endpoint = await endpoints.attach({ ...request, ...(podman && { podman }) });
     if (!endpoint.link) return this.#delegatedResult(config, endpoint);
     const dns = config.dns ?? dnsOf(request, endpoint.link.gateways);
     return interfaceResult(config.cniVersion, endpoint.link, dns);
+  }
+
+  /** podman passes no labels. Further arguments of CNI_ARGS win over them, and stand in for them if podman reports none. */
+  async #podmanLabels(request: AttachRequest): Promise<PodmanSettings> {
+    const { installedPodman, readSettings } = await import("../netavark/container-settings.ts");
+    const { containerId: id, aliases = [], labels: given = {} } = request;
+    const container = { id, name: containerName(request), aliases };
+    // The result of the plugin decides the name servers here, so the settings of DNS do not count.
+    const { ownDns: _, aardvark: __, ...settings } = await readSettings(installedPodman, container);
+    const hasOwn = Object.keys(given).some((key) => !/^(K8S_POD_.*|IgnoreUnknown|IP|MAC)$/.test(key));
+    return settings.labels || hasOwn ? { ...settings, labels: { ...settings.labels, ...given } } : settings;
   }
 
   async #delegatedResult(config: CniConfig, endpoint: CompleteEndpoint): Promise<object> {

@@ -24,6 +24,13 @@ export function containerName({
   return (name || shortId(containerId)).slice(0, containerNameCharsMax);
 }
 
+/** With its CNI backend, podman passes a generated id, and the container's name as that of a pod without a namespace. */
+export function isPodmanRequest(request: Pick<AttachRequest, "containerId" | "labels" | "origin">): boolean {
+  const { origin, containerId, labels } = request;
+  if (origin.plugin !== "cni") return origin.plugin === "podman";
+  return /^[0-9a-f]{64}$/.test(containerId) && containerName(request) === labels?.["K8S_POD_NAME"];
+}
+
 /** Returns `NAMESPACE/JOB.GROUP.ID`, without the namespace `default`; undefined for other runtimes than Nomad. */
 function allocationName(id: string, labels: Readonly<Record<string, string>>): string | undefined {
   const { NOMAD_NAMESPACE: namespace = "default", NOMAD_JOB_ID: job, NOMAD_GROUP_NAME: group } = labels;

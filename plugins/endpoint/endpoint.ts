@@ -73,7 +73,7 @@ export interface AttachRequest extends EndpointRef {
   readonly labels?: Readonly<Record<string, string>>;
   /** Further DNS names of the container in this network. */
   readonly aliases?: readonly string[];
-  /** Only with podman's netavark backend. */
+  /** Only for the containers of podman. */
   readonly podman?: PodmanSettings;
 }
 

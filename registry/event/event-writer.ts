@@ -8,6 +8,7 @@ import { eventKey } from "../keys.ts";
 import type { EventEntry, EventRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
+import { nodesWithService } from "./event-filters.ts";
 import { eventPayloadBytesMax, eventsMax, eventTextBytesMax, tenantEventsMax } from "./event-limits.ts";
 
 export class EventWriter {
@@ -25,9 +26,10 @@ export class EventWriter {
     spec: Omit<EventRecord, "id">,
   ): Promise<{ readonly event: EventEntry; readonly revision: number }> {
     assertBounds(spec);
-    const record = { ...spec, id: this.#newId() };
     const { tenants } = this.#registry.acl;
     const tenant = tenantOfName(spec.name, tenants);
+    const serviceNodes = spec.serviceFilter === "" ? undefined : await this.#serviceNodes(spec, tenant);
+    const record = { ...spec, ...(serviceNodes && { serviceNodes }), id: this.#newId() };
     const stored = this.#registry.events().filter(({ name }) => tenantOfName(name, tenants) === tenant);
     const max = tenant === undefined ? eventsMax : tenantEventsMax;
     // Other servers may have left more than one transaction can delete.
@@ -37,6 +39,19 @@ export class EventWriter {
       transaction([], [{ op: "put", key: eventKey(record.id), value: encodeEvent(record) }, ...gone]),
     );
     return { event: { ...record, createIndex: revision, modifyIndex: revision }, revision };
+  }
+
+  /** The event of a tenant matches only its own services, because its receivers would show where those of others run. */
+  async #serviceNodes(spec: Omit<EventRecord, "id">, tenant: string | undefined): Promise<readonly string[]> {
+    const registry = this.#registry;
+    await registry.barrier();
+    const services = registry.nodes().flatMap(({ name }) => registry.servicesOfNode(name));
+    const isOwn = (name: string) =>
+      tenant === undefined || tenantOfName(name, registry.acl.tenants) === tenant;
+    return nodesWithService(
+      spec,
+      services.filter(({ name }) => isOwn(name)),
+    );
   }
 }
 

@@ -262,9 +262,13 @@ describe("inside a container", () => {
       docker(h1, ...createNetwork, "--subnet=10.12.0.0/16", "--opt=heddle.network=mail", ...flags, "mail");
       run(h1, "postfix", "mail");
     };
-    start("host_ipv4=10.77.1.99", "bridge.name=br-mail", "bridge.enable_icc=true");
-    await expect.poll(differences).toMatch(/another address .*: postfix \(com.docker.network.host_ipv4\)/);
-    expect(differences()).toMatch(/no effect on containers: postfix \(com.docker.network.bridge.name\)/);
+    expect(() => start("host_ipv4=10.77.1.99")).toThrow(
+      /cannot follow com.docker.network.host_ipv4.*empty value/,
+    );
+    start("host_ipv4=", "bridge.name=br-mail", "bridge.enable_icc=true");
+    await expect
+      .poll(differences)
+      .toMatch(/no effect on containers: postfix \(com.docker.network.bridge.name\)/);
 
     docker(h1, "rm", "-f", "postfix");
     docker(h1, "network", "rm", "mail");

@@ -181,6 +181,37 @@ test("a container that joins another one's network has its addresses and its pub
   for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
 });
 
+test("a policy selects a container by its labels, and closes one whose labels podman does not report", async () => {
+  podman.serve("closed", "-l", "app=db");
+  podman.serve("open", "-l", "app=web");
+  const client = await cluster.attach(h1);
+  cluster.fabric.applyPolicy("db", { podSelector: { matchLabels: { app: "db" } } });
+  await cluster.settled();
+  const answers = async (name: string) => {
+    await listens(name);
+    const [ip] = podman.addressesOf(name, "eth0");
+    return client.container.tryRun(["curl", "-sm1", `http://${ip}/`]).status === 0;
+  };
+  expect([await answers("open"), await answers("closed")]).toEqual([true, false]);
+
+  // An id that the default storage lacks, as with `podman --root`.
+  const { attachment } = cluster.container(h1);
+  const foreign = { ...attachment, containerId: "f".repeat(64), args: "IgnoreUnknown=1;K8S_POD_NAME=other" };
+  const problem = () => cluster.fabric.component(h1, "podman")?.summary;
+  await cluster.cni(h1).add(foreign);
+  await expect.poll(problem).toContain("did not report the labels of other");
+  await cluster.cni(h1).del(foreign);
+  h1.run(["env", "CNI_ARGS=app=db", "podman", "restart", "-t", "0", "open"]);
+  await cluster.settled();
+  expect(await answers("open")).toBe(false);
+  await cluster.cni(h1).add({ ...foreign, args: `${foreign.args};app=web` });
+  expect(problem()).not.toContain("did not report");
+  await cluster.cni(h1).del(foreign);
+  await cluster.cni(h1).del(client.container.attachment);
+  cluster.fabric.ask(h1, "policy", "rm", "demo/db");
+  podman.podman("rm", "-f", "-t", "0", "closed", "open");
+});
+
 test("containers keep running and can stop without an agent, and start again when it is back", async () => {
   podman.serve("stays", "-p", "8080:80");
   podman.serve("goes");

@@ -2,13 +2,23 @@
  * podman 4 with its CNI backend on a host of a lab: storage, settings and locks of its own, so that nothing
  * of the machine's podman is touched. Control groups are left out, as the sandbox has none.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { busyboxRoot } from "./busybox-root.ts";
 import { type Finished, run, tryRun } from "./command.ts";
 import type { Host } from "./host.ts";
 
 const image = "busybox";
+const settingsDirectory = "/etc/containers";
 const timeoutMs = 120_000;
 const referencePlugins = "/usr/lib/cni";
 
@@ -35,8 +45,18 @@ cgroup_manager = "cgroupfs"
 events_logger = "none"
 lock_type = "file"
 runtime = "crun"
+tmp_dir = "${join(this.#directory, "tmp")}"
 `,
     );
+    const at = (name: string) => join(this.#directory, name);
+    writeFileSync(
+      at("storage.conf"),
+      `[storage]\ndriver = "vfs"\ngraphroot = "${at("store")}"\nrunroot = "${at("runroot")}"\n`,
+    );
+    // The agent asks podman for labels, so these are the default settings. Each test file has its own mounts.
+    cpSync(settingsDirectory, at("etc"), { recursive: true });
+    for (const name of ["containers.conf", "storage.conf"]) renameSync(at(name), join(at("etc"), name));
+    run(["mount", "--bind", at("etc"), settingsDirectory]);
     this.podman("import", busyboxRoot(this.#directory), image);
   }
 
@@ -47,10 +67,10 @@ runtime = "crun"
   }
 
   tryPodman(...args: readonly string[]): Finished {
-    const at = (name: string) => join(this.#directory, name);
-    const places = ["--root", at("store"), "--runroot", at("runroot"), "--tmpdir", at("tmp")];
-    const command = ["podman", ...places, "--storage-driver", "vfs", ...args];
-    return this.#host.tryRun(command, { timeoutMs, env: { CONTAINERS_CONF: at("containers.conf") } });
+    return this.#host.tryRun(["podman", ...args], {
+      timeoutMs,
+      env: { CONTAINERS_CONF: join(settingsDirectory, "containers.conf") },
+    });
   }
 
   /** Starts a container that answers HTTP on port 80. */
@@ -85,6 +105,7 @@ runtime = "crun"
   dispose(): void {
     this.tryPodman("rm", "-f", "-t", "0", "-a");
     this.tryPodman("pod", "rm", "-f", "-a");
+    tryRun(["umount", "-l", settingsDirectory]);
     const mounts = run(["cat", "/proc/self/mounts"]).split("\n");
     for (const line of mounts.toReversed()) {
       const [, path = ""] = line.split(" ");

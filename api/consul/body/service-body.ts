@@ -9,7 +9,6 @@ import {
   registrationWarnings,
   type ServiceDefinition,
   type TaggedAddress,
-  tagOverrideWarning,
 } from "../../../registry/index.ts";
 import type { BodyFields } from "../../http/body-fields.ts";
 import { badRequest } from "../../http/query.ts";
@@ -113,11 +112,7 @@ export function serviceWarnings(body: BodyFields): readonly string[] {
   const name = body.name("name");
   const sidecar = `service ${JSON.stringify(name)} is registered without its sidecar: Heddle starts no proxy; register yours as a separate service`;
   const service = { name, address: cleanAddress(body.text("address") ?? ""), meta: body.textMap("meta") };
-  return [
-    ...registrationWarnings(service),
-    ...(asksForSidecar(body) ? [sidecar] : []),
-    ...(body.boolean("enabletagoverride") ? [tagOverrideWarning(name)] : []),
-  ];
+  return [...registrationWarnings(service), ...(asksForSidecar(body) ? [sidecar] : [])];
 }
 
 /** @throws API_BAD_REQUEST, API_UNSUPPORTED */

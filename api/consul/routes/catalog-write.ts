@@ -65,7 +65,7 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
       if (!body.text("address")) throw badRequest("Must provide address if SkipNodeUpdate is not set");
       assertAccepted(await attempt(call, withNode("set")));
     }
-    return json(call, true, context.warnings.onWrites(entries, reads));
+    return json(call, true, context.warnings.onWrites(entries));
   };
 
   /** Deletes a check, else a service, else the node with all its entries. Missing entries are not an error. */

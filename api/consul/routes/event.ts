@@ -1,6 +1,6 @@
 /**
- * `/v1/event/…`: user events. The servers store them instead of using gossip, so every agent lists the same events.
- * Filters are returned to the clients that handle an event, and have no effect here.
+ * `/v1/event/…`: user events. The servers store them instead of using gossip, so every agent lists them in the same order.
+ * A list has only the events whose filters match the node that received the request.
  *
  * The index of a list is derived from its newest event, and does not grow. `consul watch` uses it to find the last event
  * that it has handled. A query therefore blocks while its index is equal to that of the list.
@@ -8,7 +8,7 @@
 
 import type { Clock } from "../../../base/clock/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
-import { type EventEntry, LinearRegex } from "../../../registry/index.ts";
+import { type EventEntry, isReceiver, LinearRegex } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, filterOf, type ReadContext } from "../../blocking/blocking.ts";
 import { jsonList } from "../../blocking/json-list.ts";
@@ -27,6 +27,8 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
     refuseUnsupported(query);
     assertDatacenter(query, registry.datacenter);
     for (const kind of ["node", "service", "tag"] as const) assertRegex(kind, query.get(kind));
+    if (query.get("tag") !== "" && query.get("service") === "")
+      throw badRequest("Cannot provide tag filter without service filter");
     const event = await context.writes(call).fireEvent({
       name: argument(call, "Missing name"),
       payload: Buffer.from(request.body).toString("base64"),
@@ -42,8 +44,14 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
     const mode = readMode(query, registry.datacenter, ["filter"]);
     const name = query.get("name");
     const filter = filterOf(query);
+    const node = request.node ?? context.node;
     const listed = (reads: ContentReads) =>
-      reads.events().filter((event) => (name === "" || event.name === name) && filter(eventJson(event)));
+      reads
+        .events()
+        .filter(
+          (event) =>
+            (name === "" || event.name === name) && isReceiver(event, node) && filter(eventJson(event)),
+        );
 
     const index = query.uint("index", "Invalid index");
     const untilMs = clock.monotonicMs() + boundedWaitMs(query.duration("wait", "Invalid wait time"));
@@ -55,6 +63,8 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
 
     const immediate = new URLSearchParams(query.text);
     immediate.delete("index");
+    // Clients with the same query share an answer.
+    immediate.set("node", node);
     const build = (headers: Record<string, string>, reads: ContentReads) => {
       const events = listed(reads);
       return jsonList(call, events, eventJson, { ...headers, "X-Consul-Index": String(indexOf(events)) });

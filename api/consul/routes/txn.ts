@@ -34,7 +34,7 @@ export function txnRoute(context: ReadContext, bytesMax = txnBytesMax): Route {
     const answer = await refusedAsErrors(running, registry.index);
     const headers = readHeaders(context, registry.index, mode);
     if (answer.errors.length > 0) return jsonText(txnJson(answer), headers, 409);
-    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations, reads) });
+    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations) });
   };
   return { path: "/v1/txn", methods: { PUT: run } };
 }

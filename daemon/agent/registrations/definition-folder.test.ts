@@ -277,8 +277,8 @@ test("with local scripts, a restart resumes the programs of files, and not those
   expect(state.check("planted")?.record.output).toContain("disabled outside of definition files");
 });
 
-test("the status names a file with enable_tag_override", async () => {
+test("a file with enable_tag_override causes no warning", async () => {
   const { start, write } = host();
   write("web.json", web(', "enable_tag_override": true'));
-  expect((await start()).components()[0]?.summary).toMatch(/web\.json: .*EnableTagOverride/);
+  expect((await start()).components()[0]?.summary ?? "").not.toMatch(/web\.json/);
 });

@@ -20,8 +20,6 @@ export interface ConsulService {
   readonly kind: string;
   /** The service itself speaks the protocol of the mesh. */
   readonly isNative: boolean;
-  /** A program has replaced its tags through the catalog. */
-  readonly hasOverriddenTags: boolean;
   /** The reason if Heddle cannot read the service. */
   readonly definition: ServiceDefinition | string;
 }
@@ -58,7 +56,7 @@ const checksShape = z.record(
 const Token = z.string().default("");
 const storedService = z.object({
   Token,
-  Service: z.object({ ID: z.string(), Tags: z.array(z.string()).nullish() }),
+  Service: z.object({ ID: z.string() }),
 });
 const storedCheck = z.object({
   Token,
@@ -73,15 +71,10 @@ export async function readRegistrations(consul: ConsulApi, dataDir: string): Pro
   const checks = await read(consul, "/v1/agent/checks", checksShape);
   const serviceFiles = await readFolder(join(dataDir, "services"), storedService);
   const checkFiles = await readFolder(join(dataDir, "checks"), storedCheck);
-  const tags = new Map<unknown, string>(
-    serviceFiles.map(({ Service }) => [Service.ID, String(Service.Tags ?? "")]),
-  );
   const types = new Map(checkFiles.map(({ Check, ChkType }) => [Check.CheckID, ChkType]));
   const serviceOf = (json: Json & { readonly Service: string; readonly Kind: string }): ConsulService => ({
     kind: json.Kind,
     isNative: Object(json["Connect"]).Native === true,
-    hasOverriddenTags:
-      json["EnableTagOverride"] === true && String(json["Tags"] ?? "") !== tags.get(json["ID"]),
     definition: orReason(() => readService(BodyFields.of(pick(json, ...serviceFields), ""), json.Service)),
   });
   const checkOf = (id: string, check: (typeof checks)[string]): ConsulCheck => {

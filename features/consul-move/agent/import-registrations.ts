@@ -11,7 +11,6 @@ import {
   isInternal,
   isMaintenanceCheck,
   registrarMeta,
-  tagOverrideWarning,
 } from "../../../registry/index.ts";
 import { isSame } from "../consul-api.ts";
 import { type Difference, type Findings, noDifference } from "../messages.ts";
@@ -116,7 +115,7 @@ export function planImport(
     plan.obstacles.push(`Consul's API hides ${hidden}; give this host a token that reads all services`);
 
   registerChecks(planChecks(""));
-  for (const [id, { kind, isNative, hasOverriddenTags, definition }] of consul.services) {
+  for (const [id, { kind, isNative, definition }] of consul.services) {
     const current = state.service(id);
     if (kind !== "") plan.losses.push(`service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
@@ -129,7 +128,6 @@ export function planImport(
           `service ${id} has checks in Consul, but none by its container's labels; add one there`,
         );
     } else {
-      if (hasOverriddenTags) plan.losses.push(tagOverrideWarning(definition.name));
       if (isNative)
         plan.losses.push(`service ${id} is native to the service mesh, and gets no certificates from Heddle`);
       const changedChecks = planChecks(id);

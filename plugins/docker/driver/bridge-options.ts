@@ -51,6 +51,12 @@ const restrictions: readonly Restriction[] = [
     isFollowed: (value: string) => value === "nat" || value === "nat-unprotected",
     cure: "with the value nat, and restrict access with --internal or a network policy",
   })),
+  // A firewall or a partner may rely on this source address of outgoing packets.
+  ...["ipv4", "ipv6"].map((family) => ({
+    key: `com.docker.network.host_${family}`,
+    isFollowed: (value: string) => value === "",
+    cure: "with an empty value, and use `heddle route add` for a fixed outgoing address",
+  })),
   {
     key: "encrypted",
     isFollowed: (value, { backend }) => isFalse(value) || backend === "wireguard",

@@ -509,6 +509,8 @@ describe("an option of Docker's own drivers", () => {
     [`${bridge}.gateway_mode_ipv4`, "isolated"],
     [`${bridge}.gateway_mode_ipv6`, "routed"],
     [`${bridge}.host_binding_ipv4`, "localhost"],
+    ["com.docker.network.host_ipv4", "192.0.2.99"],
+    ["com.docker.network.host_ipv6", "2001:db8::99"],
     ["encrypted", ""],
   ])("is refused before a network is created: %s=%s", async (key, value) => {
     const rig = await dockerRig(await dockerNode());

@@ -26,6 +26,7 @@ export type * from "./operation.ts";
 export { tryConnect } from "./packets/connect.ts";
 export { echo, type ProbeOptions, type ProbeResult } from "./packets/echo.ts";
 export { refusedErrno } from "./refusal.ts";
+export type { HeldPort } from "./sockets/hold-port.ts";
 export { spreadMetric } from "./spread-metric.ts";
 export {
   type Connection,
@@ -36,3 +37,5 @@ export {
   type Traffic,
 } from "./traffic/traffic.ts";
 export * from "./wireguard/index.ts";
+
+export const loadHoldPort = () => import("./sockets/hold-port.ts");

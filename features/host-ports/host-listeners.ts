@@ -23,6 +23,9 @@ interface Socket extends Listener {
   readonly inode: string;
 }
 
+/** Returns the inode of the socket with which the agent holds a published port. Such a socket is no listener. */
+export type HeldAt = (listener: Listener) => string | undefined;
+
 interface Holder {
   readonly program: string | undefined;
   readonly isDualStack: boolean;
@@ -37,6 +40,11 @@ const anyIpv4 = parseIp("0.0.0.0");
 export class HostListeners {
   /** By inode. */
   #holders = new Map<string, Promise<Holder>>();
+  readonly #heldAt: HeldAt;
+
+  constructor(heldAt: HeldAt) {
+    this.#heldAt = heldAt;
+  }
 
   /** Returns the listeners with the protocol and number of one of the ports; one for both families counts twice. */
   async at(ports: readonly PublishedPort[]): Promise<readonly Listener[]> {
@@ -46,12 +54,14 @@ export class HostListeners {
         ? []
         : ([4, 6] as const).map((family) => readTable(protocol, family, numbers));
     });
-    const sockets = (await Promise.all(tables)).flat();
+    const sockets = (await Promise.all(tables))
+      .flat()
+      .filter((socket) => this.#heldAt(socket) !== socket.inode);
     const unknown = sockets.filter(({ inode }) => !this.#holders.has(inode));
     const programs = programsOf(new Set(unknown.map(({ inode }) => inode)));
     const found = sockets.map((socket) => ({
       socket,
-      holder: this.#holders.get(socket.inode) ?? holderOf(socket, programs),
+      holder: this.#holders.get(socket.inode) ?? holderOf(socket, programs, this.#heldAt),
     }));
     this.#holders = new Map(found.map(({ socket, holder }) => [socket.inode, holder]));
     const listeners = found.map(async ({ socket: { protocol, ip, port }, holder }) => {
@@ -95,9 +105,10 @@ function ipOf(hex: string): Ip {
 async function holderOf(
   { protocol, ip, port, inode }: Socket,
   programs: Promise<ReadonlyMap<string, string>>,
+  heldAt: HeldAt,
 ): Promise<Holder> {
   const program = (await programs).get(inode);
-  if (ip !== "::") return { program, isDualStack: false };
+  if (ip !== "::" || heldAt({ protocol, ip: anyIpv4, port })) return { program, isDualStack: false };
   const { probePort } = await loadPortBindings();
   return {
     program,

@@ -1,5 +1,5 @@
 /**
- * The addresses and ports at which Heddle listens on this machine. A published port is translated before any socket gets the
+ * The addresses and ports at which Heddle or another program listens on this machine. A published port is translated before any socket gets the
  * packet, so a container would receive the requests that are meant for Heddle, with their tokens.
  *
  * There are two sources. The kernel knows the open sockets of all of Heddle's programs, also those of a server in another
@@ -7,12 +7,13 @@
  * The UDP ports of tunnels and probes belong to the kernel, and the reconciler knows them.
  */
 import { type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { bgpPort, birdPid, isBgpPeerOf } from "../../bgp/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import { collides, type ReservedPorts } from "../../plugins/index.ts";
 import { etcdPorts } from "../../store/index.ts";
-import { HostListeners, type Listener } from "./host-listeners.ts";
+import type { Listener } from "./host-listeners.ts";
 import { isProgram, portAt } from "./port-conflicts.ts";
 
 export interface MachineFacts {
@@ -36,18 +37,24 @@ const dnsPort = 53;
 const dnsTlsPort = 853;
 const bfdPort = 3784;
 
-/**
- * @param ports the ports whose open sockets are looked up
- * @param isOfTenant a tenant may not take the clients of the host's other programs either
- */
-export async function ownListeners(
+export interface Claim {
+  readonly isOfTenant: boolean;
+  /** The container's runtime binds the ports too, so a socket of an unknown program may be the runtime's. */
+  readonly isReservedByRuntime: boolean;
+}
+
+/** @param sockets the open sockets at the requested ports */
+export function ownListeners(
   facts: MachineFacts,
-  ports: readonly PublishedPort[],
-  isOfTenant: boolean,
-): Promise<ReservedPorts> {
-  const open = (await new HostListeners().at(ports)).flatMap((listener) => {
-    const purpose =
-      purposeOf(listener, facts) ?? (isOfTenant && isProgram(listener) ? "a program of the host" : undefined);
+  sockets: readonly Listener[],
+  { isOfTenant, isReservedByRuntime }: Claim,
+): ReservedPorts {
+  const open = sockets.flatMap((listener) => {
+    const { program } = listener;
+    const counts = program === undefined ? !isReservedByRuntime : isProgram(listener);
+    const name =
+      program === undefined || isOfTenant ? "a program of the host" : `the program ${printable(program)}`;
+    const purpose = purposeOf(listener, facts) ?? (counts ? name : undefined);
     return purpose === undefined ? [] : { ...listener, purpose };
   });
   // The address of a server may be that of a load balancer, which the operator can run as a container here.
@@ -89,6 +96,12 @@ export function configuredListeners({ options, self, servers, bgpPeers }: Machin
       ({ protocol }) => protocol === "udp",
     ),
   ];
+}
+
+/** Returns the ports that the agent may hold: a socket at one of the others would keep Heddle's own listener from opening. */
+export function withoutOwn(facts: MachineFacts, ports: readonly PublishedPort[]): readonly PublishedPort[] {
+  const own = configuredListeners(facts).map(portAt);
+  return ports.filter((port) => !own.some((each) => collides(each, port)));
 }
 
 /** The packet filter exempts the containers' DNS from published ports, so only a port that names its address takes it. */

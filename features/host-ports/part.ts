@@ -1,7 +1,7 @@
 /**
- * The part that keeps containers from publishing the ports of Heddle's own listeners, and reports a host port with two owners.
- * The packet filter publishes the ports of containers, so nothing keeps Docker's bridge driver or a program from taking one
- * later. See docs/internals/decisions/runtimes.md#published-ports.
+ * The part that gives each host port one owner. The packet filter publishes the ports of containers before any socket gets the
+ * packet. This part refuses a port at which a program listens, holds the ports of CNI against later programs, and reports
+ * the conflicts that remain. See docs/internals/decisions/runtimes.md#published-ports.
  */
 
 import type { TenantHooks } from "../../daemon/agent/index.ts";
@@ -13,7 +13,7 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { registrarPart } from "../docker/part.ts";
-import type { HostListeners } from "./host-listeners.ts";
+import type { NodePorts } from "./node-ports.ts";
 
 export const hostPortsPart = agentPart({
   name: "host-ports",
@@ -24,23 +24,41 @@ export const hostPortsPart = agentPart({
     node: nodePart,
     underlay: underlayPart,
   },
-  open({ parts, options }, { dataplane, docker, connection, node, underlay }) {
+  open({ parts, options, teardown }, { dataplane, docker, connection, node, underlay }) {
     const { endpoints } = dataplane;
-    let listeners: HostListeners | undefined;
+    const machine = () => ({
+      options,
+      self: { name: node.name, underlay: underlay.addresses },
+      servers: connection.fabricServers(),
+      bgpPeers: dataplane.view.peers,
+    });
+    let opened: Promise<NodePorts> | undefined;
+    let ports: NodePorts | undefined;
+    let isServing = false;
+    const open = () => {
+      opened ??= import("./node-ports.ts").then(async ({ NodePorts }) => {
+        ports = await NodePorts.open(dataplane, machine);
+        return ports;
+      });
+      return opened;
+    };
+    const hold = () => void (isServing && ports?.hold());
+    const stopFollowing = endpoints.onChange(hold);
+    teardown.add("host ports", () => {
+      isServing = false;
+      stopFollowing();
+      ports?.close();
+    });
     let conflicts: TenantHooks["tenantProblems"];
     return {
       tenantProblems: (owners) => conflicts?.(owners) ?? [],
-      reservedPorts: async ({ network }, ports) =>
-        (await import("./own-listeners.ts")).ownListeners(
-          {
-            options,
-            self: { name: node.name, underlay: underlay.addresses },
-            servers: connection.fabricServers(),
-            bgpPeers: dataplane.view.peers,
-          },
-          ports,
-          dataplane.view.tenancy.ofNetwork(network) !== undefined,
-        ),
+      reservedPorts: async (claimant, requested) => (await open()).reserved(claimant, requested),
+      async serve() {
+        if (endpoints.published().length > 0) await open();
+        isServing = true;
+        hold();
+      },
+      applied: hold,
       async status() {
         const ofDocker = parts.hooks.flatMap((part) => part.published?.() ?? []);
         const ofOthers = endpoints.published();
@@ -49,7 +67,7 @@ export const hostPortsPart = agentPart({
           return [];
         }
         const { portConflictRows, tenantPortConflicts } = await import("./port-conflicts.ts");
-        listeners ??= new (await import("./host-listeners.ts")).HostListeners();
+        const { listeners } = await open();
         const facts = {
           ofDocker,
           ofOthers,

@@ -111,6 +111,11 @@ export function portAt({ protocol, ip, port }: Listener): PublishedPort {
   return { protocol, hostPort: port, ip, port, ...(!isAny && { hostIp: ip }) };
 }
 
+/** Returns the socket that would get the packets of the port. */
+export function listenerAt({ protocol, hostIp, hostPort, ip }: PublishedPort): Listener {
+  return { protocol, ip: hostIp ?? parseIp(familyOf(ip) === 4 ? "0.0.0.0" : "::"), port: hostPort };
+}
+
 function ownerOf(ip: Ip, { containers, endpoints }: PortFacts): string {
   const container = containers.find(({ attachments }) =>
     attachments.some(({ addresses }) => addresses.includes(ip)),

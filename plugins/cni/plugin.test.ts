@@ -410,6 +410,14 @@ describe("published ports", () => {
     await add(ports(mapping({ protocol: "udp" })), other);
     isThere.clear();
     await add(ports(mapping()), { CNI_CONTAINERID: "c3", CNI_IFNAME: "eth2" });
+    const targets = () =>
+      rig.endpoints.published().flatMap(({ protocol, ip }) => (protocol === "tcp" ? ip : []));
+    const successor = rig.endpoints.get({ containerId: "c3", ifname: "eth2" });
+    const addresses =
+      successor?.phase === "attached" ? successor.addresses.map(({ ip }) => ip) : expect.unreachable();
+    expect(targets()).toEqual(addresses);
+    await run("DEL");
+    expect(targets()).toEqual(addresses);
   });
 });
 

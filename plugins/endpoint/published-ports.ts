@@ -4,7 +4,7 @@
  *
  * If a container requests one port on several interfaces, the first interface gets it. A port of another
  * container is refused, unless that container's namespace is gone, because its runtime has not reported its end
- * yet.
+ * yet. The successor then gets the port at once.
  */
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -22,23 +22,31 @@ const everyAddress: readonly Ip[] = [parseIp("0.0.0.0"), parseIp("::")];
 
 /** One entry per port and suitable address. */
 export function publishedPorts(endpoints: readonly Endpoint[]): readonly PublishedPort[] {
-  const published: PublishedPort[] = [];
-  const byHostPort = new Map<number, readonly PublishedPort[]>();
-  const isFree = (port: PublishedPort) =>
-    !byHostPort.get(port.hostPort)?.some((other) => collides(other, port));
-  for (const endpoint of endpoints) {
-    if (endpoint.phase !== "attached") continue;
-    for (const port of portsOf(endpoint).filter(isFree)) {
-      published.push(port);
-      byHostPort.set(port.hostPort, [...(byHostPort.get(port.hostPort) ?? []), port]);
+  const publishing = endpoints.flatMap((each) =>
+    each.phase === "attached" && portsOf(each).length > 0 ? each : [],
+  );
+  /** The container that has each port. */
+  const owners = new Map<PublishedPort, string>();
+  const byHostPort = new Map<number, PublishedPort[]>();
+  for (const endpoint of publishing.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+    const { containerId } = endpoint.request;
+    const rivalsOf = (port: PublishedPort) =>
+      byHostPort.get(port.hostPort)?.filter((other) => owners.has(other) && collides(other, port)) ?? [];
+    const free = portsOf(endpoint).filter((port) =>
+      rivalsOf(port).every((other) => owners.get(other) !== containerId),
+    );
+    for (const other of free.flatMap(rivalsOf)) owners.delete(other);
+    for (const port of free) {
+      owners.set(port, containerId);
+      byHostPort.getOrInsert(port.hostPort, []).push(port);
     }
   }
-  return published;
+  return [...owners.keys()];
 }
 
-export type PortClaimant = Pick<AttachRequest, "network" | "containerId">;
+export type PortClaimant = Pick<AttachRequest, "network" | "containerId" | "podman" | "labels">;
 
-/** Returns the listener of Heddle, or the service, whose packets a port would take; undefined if there is none. */
+/** Returns the listener, or the service, whose packets a port would take; undefined if there is none. */
 export type ReservedPorts = (port: PublishedPort) => string | undefined;
 
 export interface PortUsers {
@@ -48,7 +56,7 @@ export interface PortUsers {
   readonly netnsExists: (path: string) => boolean;
 }
 
-/** @throws ENDPOINT_PORT_TAKEN when Heddle or another container has a requested port */
+/** @throws ENDPOINT_PORT_TAKEN when a program or another container has a requested port */
 export function assertPortsFree(
   request: AttachRequest,
   endpoints: readonly Endpoint[],

@@ -2,10 +2,12 @@
  * Calls the plugin on a real agent as container runtimes may: twice, too late, out of order and with invalid
  * input.
  */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { allApplied } from "../lab/barrier.ts";
 import type { CniCallError, CniRuntime, NetworkList, PluginConf } from "../lab/cni-runtime.ts";
-import { waitFor } from "../lab/command.ts";
+import { run, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
@@ -74,16 +76,81 @@ describe("ADD and DEL", () => {
     expect(await cluster.leases(h1)).toEqual([]);
   });
 
-  test("a published port on which a program of the host listens is a problem until the program stops", async () => {
-    const program = h1.start(["busybox", "httpd", "-f", "-p", "0.0.0.0:8080", "-h", h1.dataDir]);
-    const portMappings = [{ hostPort: 8080, containerPort: 80, protocol: "tcp" }];
-    const attachment = { ...cluster.container(h1).attachment, capabilityArgs: { portMappings } };
+  const published = (protocol = "tcp") => ({
+    ...cluster.container(h1).attachment,
+    capabilityArgs: { portMappings: [{ hostPort: 8080, containerPort: 80, protocol }] },
+  });
+  const listen = (ip: string) => h1.start(["busybox", "httpd", "-f", "-p", `${ip}:8080`, "-h", h1.dataDir]);
+  const listens = () => waitFor("the listener", () => h1.run(["ss", "-Hltn", "sport = 8080"]) !== "");
+  /** Returns the error of a program that takes the port and ends. */
+  const bindError = (protocol: string) => {
+    const socket =
+      protocol === "tcp"
+        ? "net.createServer().listen"
+        : "dgram.createSocket({ type: 'udp4', reuseAddr: true }).bind";
+    return h1.tryRun([process.execPath, "-e", `${socket}(8080, '127.0.0.1', process.exit)`]).stderr;
+  };
+
+  test.each(["0.0.0.0", "127.0.0.1"])(
+    "the port of a program at %s is refused until the program stops",
+    async (ip) => {
+      const program = listen(ip);
+      await listens();
+      const attachment = published();
+      expect((await refused(cni.add(attachment))).message).toContain(
+        "tcp port 8080 of the host is in use by the program busybox",
+      );
+      await program.killHard();
+      await cni.add(attachment);
+      await cni.del(attachment);
+    },
+  );
+
+  test.each(["tcp", "udp"])(
+    "a program cannot take a published %s port until its container has ended",
+    async (protocol) => {
+      const attachment = published(protocol);
+      await cni.add(attachment);
+      expect(bindError(protocol)).toContain("EADDRINUSE");
+      expect(cluster.fabric.component(h1, "published ports")).toBeUndefined();
+      await cni.del(attachment);
+      expect(bindError(protocol)).toBe("");
+    },
+  );
+
+  test("a program that takes a published port while no agent runs is a problem until it stops", async () => {
+    const attachment = published();
     await cni.add(attachment);
+    await cluster.fabric.agent(h1).stop();
+    const program = listen("0.0.0.0");
+    await listens();
+    await cluster.startAgent(h1);
     const summary = () => cluster.fabric.component(h1, "published ports")?.summary;
     await expect.poll(summary).toContain("the program busybox both have the host's port 8080/tcp");
     await program.killHard();
     await expect.poll(summary).toBeUndefined();
+    await cluster.fabric.agent(h1).stop();
+    await cluster.startAgent(h1);
+    await cluster.connected();
+    expect(bindError("tcp")).toContain("EADDRINUSE");
     await cni.del(attachment);
+  });
+
+  test("a port serves the successor of a container that ended without DEL, also after a late DEL", async () => {
+    const first = published();
+    await cni.add(first);
+    run(["ip", "netns", "del", first.containerId]);
+    const successor = cluster.container(h1);
+    const second = { ...first, ...successor.attachment };
+    await cni.add(second);
+    writeFileSync(join(h1.dataDir, "who"), "successor");
+    const server = successor.start(["busybox", "httpd", "-f", "-p", "80", "-h", h1.dataDir]);
+    const answer = () => h1.tryRun(["curl", "-sm1", "http://localhost:8080/who"]).stdout;
+    await expect.poll(answer).toBe("successor");
+    await cni.del({ ...first, netns: "" });
+    expect([answer(), bindError("tcp")]).toEqual(["successor", expect.stringContaining("EADDRINUSE")]);
+    await server.killHard();
+    await cni.del(second);
   });
 
   test("no new container publishes an address, protocol and port at which Heddle listens", async () => {

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { NewTenant, Tenant } from "../../features/index.ts";
 import { allApplied } from "../lab/barrier.ts";
+import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { openProduction, type ProductionCluster } from "../lab/production-fabric.ts";
 import { ipv4Of } from "../lab/test-cluster.ts";
@@ -49,7 +50,11 @@ afterAll(() => cluster?.dispose());
 
 test("a port that a program of the host has too is a problem of the container's tenant, until it ends", async () => {
   expect(await problemsOf("physics")).toEqual([]);
+  // The agent holds the port as long as it runs.
+  await cluster.fabric.agent(s2).stop();
   const rival = s2.start([process.execPath, "-e", "net.createServer().listen(8001, '0.0.0.0')"]);
+  await waitFor("the rival", () => s2.run(["ss", "-Hltn", "sport = 8001"]) !== "");
+  await cluster.startAgent(s2);
   await expect
     .poll(() => problemsOf("physics"), patiently)
     .toEqual([expect.stringMatching(/^node s2: something else on the host .*8001\/tcp of container/)]);

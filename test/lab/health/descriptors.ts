@@ -23,6 +23,7 @@ const pidfdOpen = 434;
 const pidfdGetfd = 438;
 const pollHup = 0x10;
 const pollRdHup = 0x2000;
+const internetFamilies = [2, 10];
 
 /** A descriptor with the target of its link in /proc, such as `23 socket:[4711]`. */
 type Descriptor = `${string} ${string}`;
@@ -68,7 +69,7 @@ function uselessDescriptors(pid: number): Descriptor[] {
 
 function closedAmong<Open extends { readonly fd: string }>(pid: number, open: readonly Open[]): Open[] {
   libc ??= loadLibc();
-  const { syscall, poll, errno } = libc;
+  const { syscall, poll, getsockname, errno } = libc;
   const pidfd = syscall(pidfdOpen, pid, 0, 0);
   if (pidfd < 0) return [];
   try {
@@ -84,8 +85,15 @@ function closedAmong<Open extends { readonly fd: string }>(pid: number, open: re
       request.writeInt32LE(copy, 0);
       request.writeUInt16LE(pollRdHup, 4);
       poll(request, 1, 0);
+      // struct sockaddr_in6
+      const address = Buffer.alloc(28);
+      const isNamed = getsockname(copy, address, Uint32Array.of(address.length)) === 0;
       closeSync(copy);
       const events = request.readUInt16LE(6);
+      // A socket that holds a port, and never had a connection, has no other end.
+      const holdsPort =
+        isNamed && internetFamilies.includes(address.readUInt16LE(0)) && address.readUInt16BE(2) !== 0;
+      if (holdsPort && (events & pollRdHup) === 0) return false;
       return (events & (pollHup | pollRdHup)) !== 0;
     });
   } finally {
@@ -105,6 +113,11 @@ function loadLibc() {
       fds: Buffer,
       count: number,
       timeoutMs: number,
+    ) => number,
+    getsockname: library.func("int getsockname(int, void *, void *)") as (
+      fd: number,
+      address: Buffer,
+      length: Uint32Array,
     ) => number,
     errno: () => koffi.errno(),
   };

@@ -19,7 +19,7 @@ import {
   removeCrashRecords,
   runningProcesses,
 } from "../../daemon/index.ts";
-import { isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
+import { assertJournalFound, isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
 import { checkCapabilities } from "../../kernel/index.ts";
 import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -40,12 +40,11 @@ const stopTimeoutMs = 15_000;
 const pollMs = 20;
 
 export async function down(flags: DownFlags): Promise<void> {
-  if (flags.deleteEtcdData && !flags.purge)
-    throw new FabricError("CLI_USAGE", "stop Heddle: --delete-etcd-data works only in a purge; add --purge");
   if (flags.purge && !flags.dryRun)
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
   if (isRedirected(flags.dataDir) && flags.purge && !flags.force)
     (await loadConsulHost()).assertMayEndRedirect(flags.dataDir);
+  if (flags.purge && !flags.force) await assertJournalFound(flags);
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);

@@ -4,12 +4,11 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { packSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { tenantOfName } from "../../base/tenancy/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
-import { declaredSetsPrefix, type LeftOut, Registry, selectableNames } from "../../registry/index.ts";
+import { Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
 import { inputName, readBackup } from "../backup-input.ts";
 import { type BackupJob, runBackupJob } from "../backup-job.ts";
@@ -17,25 +16,19 @@ import { backupOutput, type Download } from "../backup-output.ts";
 import { configFileOf } from "../config/configured.ts";
 import { configuredStore } from "../config/configured-store.ts";
 import { backupCommandKey } from "../config/roles.ts";
+import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect, connectServer } from "../connection.ts";
-import { storedSetNames } from "../declaration/stored-sets.ts";
 import { assertNotEmptied } from "../emptied-backup.ts";
 import { exitSoon } from "../exit.ts";
 import { duration, type RemoteOptions, type StoreFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { Progress } from "../progress.ts";
-import {
-  archiveOf,
-  leftOutLines,
-  restoreChosen,
-  type SelectionFlags,
-  selectionFlags,
-  selectionOf,
-} from "./snapshot-chosen.ts";
+import { restoreChosen, type SelectionFlags, selectionFlags, selectionOf } from "./snapshot-chosen.ts";
+import { replaceUserData } from "./snapshot-replace.ts";
 
 type RestoreOptions = RemoteOptions & Pick<StoreFlags, "store">;
 type SaveOptions = RestoreOptions & {
-  readonly all?: boolean;
+  readonly userData?: boolean;
   readonly allowEmpty?: boolean;
   readonly every?: string;
   readonly config?: string;
@@ -44,7 +37,7 @@ type SaveOptions = RestoreOptions & {
 
 export async function save(file: string, command: Command): Promise<void> {
   const options = command.opts<SaveOptions>();
-  const { store, all = false, datacenter } = options;
+  const { store, userData, datacenter } = options;
   const job = jobOf(file, options);
   const progress = new Progress("saving");
   const download: Download = async (take) => {
@@ -56,15 +49,15 @@ export async function save(file: string, command: Command): Promise<void> {
       assertExists(store);
       const { access } = await configuredStore(command);
       await withStore(store, access, (open) => saveStore(open, datacenter, write));
-    } else if (all) await connectServer(options).download("/v1/heddle/backup", write);
-    else await connect(options).download("/v1/snapshot?format=consul", write);
+    } else if (userData) await connect(options).download("/v1/snapshot?format=consul", write);
+    else await connectServer(options).download("/v1/heddle/backup", write).catch(offerUserData);
   };
   const write = async () => {
     const output = backupOutput(file);
     if (output.discards && options.every !== undefined)
       throw new FabricError("CLI_USAGE", `save a regular backup: ${output.name} discards it; name a file`);
     const saved = await output.save(download, async ({ records }, path) => {
-      if (all && !options.allowEmpty) await assertNotEmptied(path, records);
+      if (!userData && !options.allowEmpty) await assertNotEmptied(path, records);
     });
     return { ...saved, output };
   };
@@ -86,20 +79,23 @@ export async function save(file: string, command: Command): Promise<void> {
   }
 }
 
+function offerUserData(cause: unknown): never {
+  if (!isFabricError(cause, "API_SOCKET_ONLY")) throw cause;
+  throw new FabricError(cause.code, `${cause.message}, or add --user-data to save only keys and policies`, {
+    cause,
+  });
+}
+
 /** Returns undefined for a backup that no server records. @throws CLI_USAGE */
 function jobOf(file: string, options: SaveOptions): BackupJob | undefined {
-  const { store, all = false, every } = options;
-  const usage = (message: string) => new FabricError("CLI_USAGE", message);
-  if (store !== undefined && !all)
-    throw usage(
-      "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
-    );
+  const { store, userData, every } = options;
   const command = async () => (await configFileOf(options))?.text(backupCommandKey);
-  const isRecorded = all && store === undefined;
+  const isRecorded = !userData && store === undefined;
   if (every === undefined) return isRecorded ? { file, everyMs: undefined, command } : undefined;
   if (!isRecorded)
-    throw usage(
-      `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
+    throw new FabricError(
+      "CLI_USAGE",
+      `save ${file}: --every is for backups through a running server; omit --store`,
     );
   return { file, everyMs: duration("--every", every), command };
 }
@@ -110,7 +106,7 @@ export async function restore(file: string, command: Command): Promise<void> {
   try {
     const done = await restoreFile(file, command, progress);
     progress.done();
-    print(options, done.facts, () => done.text);
+    if (done) print(options, done.facts, () => done.text);
   } finally {
     progress.done();
     exitSoon();
@@ -119,14 +115,11 @@ export async function restore(file: string, command: Command): Promise<void> {
 
 async function restoreFile(path: string, command: Command, progress: Progress) {
   const file = inputName(path);
-  const options = command.opts<RestoreOptions & SelectionFlags>();
+  const options = command.opts<RestoreOptions & SelectionFlags & ConfirmFlags>();
   const selection = selectionOf(file, options);
   // Detects a damaged file before anything is sent.
   const { head, records } = await readBackup(path);
-  if (selection) {
-    progress.step(options.dryRun ? "comparing" : "restoring");
-    return restoreChosen(file, { head, records }, selection, options);
-  }
+  if (selection) return restoreChosen(file, { head, records }, selection, options, progress);
   const isCompleteStore = head.version === 2;
   const { spec, access } = isCompleteStore
     ? await configuredStore(command)
@@ -139,43 +132,23 @@ async function restoreFile(path: string, command: Command, progress: Progress) {
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
   }
-  const sets = isCompleteStore ? [] : await storedSetNames(options);
-  let leftOut: readonly LeftOut[] = [];
+  if (spec === undefined) return replaceUserData(file, { head, records }, options, progress);
+  const facts = { file, ...head, records: records.length };
+  const content = `${count(records.length, "record")} of revision ${head.revision}`;
+  const text = `This writes ${content} into ${spec}, unless that store has nodes or user data.`;
+  progress.done();
+  if (!(await confirm(options, { action: `restore ${file}`, text, facts, needsYes: false })))
+    return undefined;
   progress.step("restoring");
-  if (spec === undefined) {
-    const archive = archiveOf({ head, records }, records, options);
-    const { body } = await connect(options).upload("PUT", "/v1/snapshot", progress.counted(archive));
-    if (body.length > 0) ({ leftOut } = JSON.parse(body.toString()));
-  } else {
-    const { wasEmpty } = await withStore(spec, access, (store) =>
-      restoreFullBackup(store, systemClock, records),
-    );
-    // Servers may still run on the replaced content, and nodes may have joined it. A new id makes the servers restart.
-    const rollback = { isKnown: true, marks: () => [] };
-    if (!wasEmpty) await (await openStore(spec, { clock: systemClock, access, rollback })).close();
-  }
-  const untouched = new Set(leftOut.map(({ tenant }) => tenant));
-  const deletedSets = sets.filter(
-    (name) => !tenantOfName(name, untouched) && !records.some(({ key }) => key === declaredSetsPrefix + name),
+  const { wasEmpty } = await withStore(spec, access, (store) =>
+    restoreFullBackup(store, systemClock, records),
   );
-  const restored = records.length - leftOut.reduce((sum, { entries }) => sum + entries, 0);
-  const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
-  const lost =
-    deletedSets.length > 0
-      ? `\nDeleted the sets that the snapshot lacks: ${someOf(deletedSets)}. To keep one, run \`heddle apply FILE --adopt\`.`
-      : "";
+  // Servers may still run on the replaced content, and nodes may have joined it. A new id makes the servers restart.
+  const rollback = { isKnown: true, marks: () => [] };
+  if (!wasEmpty) await (await openStore(spec, { clock: systemClock, access, rollback })).close();
   return {
-    facts: {
-      file,
-      ...head,
-      records: restored,
-      ...(deletedSets.length > 0 && { deletedSets }),
-      ...(leftOut.length > 0 && { leftOut }),
-    },
-    text: [
-      ...leftOutLines(leftOut),
-      `restored ${file}: ${count(restored, "record")} of revision ${head.revision}${next}${lost}`,
-    ].join("\n"),
+    facts,
+    text: `restored ${file}: ${content}\nStart the servers, then run \`heddle recover status\`.`,
   };
 }
 

@@ -7,6 +7,7 @@ import {
   EngineClient,
   ImageRequests,
   isOfPodman,
+  isPodmanRequest,
   podmanEngineId,
   Registrar,
   seenBy,
@@ -102,7 +103,7 @@ export class NodePodman {
     const registrar = this.#registrar;
     const attached = dataplane.endpoints
       .list()
-      .flatMap((each) => (each.phase === "attached" && each.request.origin.plugin === "podman" ? each : []));
+      .flatMap((each) => (each.phase === "attached" && isPodmanRequest(each.request) ? each : []));
     const ipv6Only = new Set(attached.map(({ request }) => request.containerId));
     for (const { request, addresses } of attached)
       if (addresses.some(({ ip }) => familyOf(ip) === 4)) ipv6Only.delete(request.containerId);

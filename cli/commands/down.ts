@@ -44,10 +44,10 @@ export async function down(flags: DownFlags): Promise<void> {
     checkCapabilities("undo the changes to the network", "`heddle down` stops your own processes");
   if (isRedirected(flags.dataDir) && flags.purge && !flags.force)
     (await loadConsulHost()).assertMayEndRedirect(flags.dataDir);
-  if (flags.purge && !flags.force) await assertJournalFound(flags);
   const member =
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);
+  if (flags.purge && !flags.force) await assertJournalFound(flags);
   const running = runningProcesses(flags.runDir);
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),

@@ -15,7 +15,8 @@ export function nodesWithService(
   { serviceFilter, tagFilter }: Filters,
   services: readonly ServiceRecord[],
 ): string[] {
-  const [isName, isTag] = [matcher(serviceFilter), matcher(tagFilter)];
+  const isName = matcher(serviceFilter);
+  const isTag = matcher(tagFilter);
   const matching = services.filter(
     ({ name, tags }) => isName(name) && (tagFilter === "" || tags.some(isTag)),
   );

@@ -307,10 +307,13 @@ describe("transaction", () => {
 
 describe("event", () => {
   test("fire and list", async () => {
+    await event.fire({ name: "other", service: "^absent$" });
+    await agent.service.register({ name: "web-event", tags: ["blue"] });
     const fired = await event.fire({ name: "deploy", payload: "v2", service: "web", tag: "blue" });
     expect(fired).toMatchObject({ ID: uuid, Name: "deploy", ServiceFilter: "web", TagFilter: "blue" });
     expect(await event.list("deploy")).toMatchObject([{ ID: fired.ID, Payload: "v2" }]);
     expect(await event.list("other")).toEqual([]);
+    await agent.service.deregister("web-event");
   });
 });
 

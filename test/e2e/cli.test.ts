@@ -252,13 +252,13 @@ describe("heddle up", () => {
     await joined(host);
     await process.stop();
     const journal = journalPath(host.dataDir);
-    renameSync(journal, `${journal}.aside`);
+    renameSync(journal, `${host.dataDir}/aside`);
     expect(running("down", "--purge")).toMatchObject({
       status: 1,
       stderr: expect.stringContaining("--force"),
     });
-    expect(running("down", "--purge", "--force").stdout).toContain("ip link del");
-    renameSync(`${journal}.aside`, journal);
+    expect(running("down", "--purge", "--force").stdout).toContain("nft delete table inet heddle\n");
+    renameSync(`${host.dataDir}/aside`, journal);
     expect(running("down", "--purge").status).toBe(0);
     expect(difference(before, host.snapshot())).toEqual([]);
   });

@@ -21,6 +21,16 @@ const token = "token";
 const scope = ["namespace", "partition"];
 /** Responses have them, and clients send responses back. Consul derives them too. */
 const derived = ["createindex", "datacenter", "modifyindex", "peername"];
+const derivedOfCheck = [
+  "definition",
+  "exposedport",
+  "node",
+  "proxygrpc",
+  "proxyhttp",
+  "servicename",
+  "servicetags",
+  "type",
+];
 
 test("a service has no field without effect", () => {
   const service = {
@@ -48,8 +58,10 @@ test("a check has no field without effect", () => {
     { Args: ["true"], DockerContainerID: "web" },
   ];
   const listed = [
-    ...[token, ...scope, ...derived],
-    ...["definition", "exposedport", "node", "proxygrpc", "proxyhttp", "servicename", "servicetags", "type"],
+    token,
+    ...scope,
+    ...derived,
+    ...derivedOfCheck,
     // The route reads it.
     "serviceid",
     // As in Consul, `Args` need no shell.

@@ -123,6 +123,21 @@ export interface RemoteNode {
   readonly sharesAddress?: true;
 }
 
+/** Another node that belongs to a tenant. */
+export interface TenantMachine extends Pick<RemoteNode, "name" | "underlay" | "vtepMac"> {
+  readonly tenant: string;
+  /** Its underlay addresses outside the pools. */
+  readonly hostAddresses: readonly Ip[];
+  /** All of its addresses in the pools. */
+  readonly prefixes: readonly Cidr[];
+}
+
+/** The addresses of all revoked nodes, apart from those that a current node has. */
+export interface RevokedAddresses {
+  readonly underlay: readonly Ip[];
+  readonly prefixes: readonly Cidr[];
+}
+
 /** A port of the host that leads to a container of this node. */
 export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -170,6 +185,8 @@ export interface NodeDesired {
   readonly networks: readonly FabricNetwork[];
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
+  readonly tenantMachines?: readonly TenantMachine[];
+  readonly revoked?: RevokedAddresses;
   /** Monotonic time at which the kernel ends the node lease (nft/fence.ts). Absent: never. */
   readonly leaseEndMs?: number | undefined;
   readonly tunnelPorts?: TunnelPorts;

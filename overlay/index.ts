@@ -104,6 +104,7 @@ export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
 export type { NftObject } from "./nft/syntax.ts";
 export * as nftSyntax from "./nft/syntax.ts";
+export { foreignSourceChain } from "./nft/tenant-machines.ts";
 export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
 export type { DemandSource } from "./path/path-demand.ts";
 export type { PathChoice, PathWithHistory } from "./path/path-history.ts";

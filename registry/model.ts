@@ -32,7 +32,7 @@ export interface FabricIdentity {
   readonly wireguard?: WireguardIdentity;
   /** Release of the agent. Absent in old records. */
   readonly release?: Release;
-  /** Present from a revocation until the node joins again. It only informs; the certificates decide about access. */
+  /** Present from a revocation until the node joins again. The other nodes refuse its packets. */
   readonly isRevoked?: true;
   /** The node is down, and another node has taken its address (catalog/displacement.ts). */
   readonly isDisplaced?: true;

@@ -58,4 +58,5 @@ export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, private
 export { outermostCidrs } from "./outermost.ts";
 export { PoolIndex } from "./pool-index.ts";
 export { isPublicIp, privateRanges, sharesSite } from "./public-ip.ts";
+export { rangeWithout } from "./range-without.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

@@ -27,3 +27,11 @@ export function reaches(from: ReachingNetwork, to: ReachingNetwork | undefined):
   if (to.policy === "shared") return from.policy === "isolated" || from.policy === "open";
   return from.policy === "open" && to.policy === "open";
 }
+
+/**
+ * Says whether a tenant's machine, with all its programs and containers, may open connections to a network. Root there can act as any
+ * container of the tenant, so this is all that these reach together. overlay/nft/tenant-machines.ts enforces it at the receiver.
+ */
+export function machineReaches(tenant: string, to: ReachingNetwork & { readonly tenant?: string }): boolean {
+  return to.tenant === tenant || reaches({ name: "", policy: "isolated" }, to);
+}

@@ -66,6 +66,6 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
     { revoked: name },
     () =>
       `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create ${kind}\`
-Its machine can still use unencrypted networks until your firewalls block it, and any ACL token or general join token that it has.`,
+The other nodes now refuse its packets. Its machine can still use any ACL token or general join token that it has.`,
   );
 }

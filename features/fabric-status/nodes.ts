@@ -95,7 +95,7 @@ function downProblem(node: NodeFacts): FabricProblem {
     summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
     fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${shellWord(name)}\``,
     ...(node.isRevoked && {
-      summary: `node ${name} (${address}) is revoked, and the other nodes still have routes to it`,
+      summary: `node ${name} (${address}) is revoked, and is still in the catalog`,
       fix: `run \`heddle node forget ${shellWord(name)}\`, or admit it again with a token from \`heddle token create --node ${shellWord(name)}\``,
     }),
     ...earliest([node]),

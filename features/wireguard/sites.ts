@@ -80,7 +80,7 @@ export class Sites {
   /** Returns all members of the mesh, this node included. `further` has their prefixes that are no blocks. */
   meshNodes(further?: ReadonlyMap<string, readonly Cidr[]>): MeshNode[] {
     return [...this.view.nodes.values()].flatMap(({ name, fabric }) => {
-      if (!fabric?.wireguard) return [];
+      if (!fabric?.wireguard || (fabric.isRevoked && name !== this.self.name)) return [];
       const { wireguard, epoch, underlay } = fabric;
       const prefixes = (this.view.prefixes.get(name) ?? [])
         .map(({ cidr }) => cidr)
@@ -90,7 +90,7 @@ export class Sites {
     });
   }
 
-  /** Adds the members of the mesh. A node outside of it, such as a revoked one, keeps its routes only if VXLAN is open. */
+  /** Adds the members of the mesh. A node outside of it keeps its routes only if VXLAN is open. */
   withTunnels(remotes: readonly RemoteNode[], tunnels: ReadonlyMap<string, Tunnel>): RemoteNode[] {
     const known = new Map(remotes.map((remote) => [remote.name, remote]));
     const members = [...tunnels].flatMap(([name, tunnel]) => {
@@ -130,7 +130,9 @@ export class Sites {
   }
 
   #sendersExcept(closed: ReadonlySet<string>): Senders {
-    const nodes = [...this.#nodes].flatMap(([name, { underlay }]) => (closed.has(name) ? [] : underlay));
+    const nodes = [...this.#nodes].flatMap(([name, { underlay, isRevoked }]) =>
+      isRevoked || closed.has(name) ? [] : underlay,
+    );
     return { nodes, admitsPrivate: this.view.encryption !== "on" };
   }
 

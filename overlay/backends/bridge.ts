@@ -122,7 +122,7 @@ function bridgeName({ name }: FabricNetwork): string {
   return `${segmentLinks.bridge}${hashOf(name).toString("hex", 0, 5)}`;
 }
 
-function tunnelName({ name }: FabricNetwork): string {
+export function tunnelName({ name }: FabricNetwork): string {
   return `${segmentLinks.tunnel}${hashOf(name).toString("hex", 0, 5)}`;
 }
 

@@ -15,7 +15,7 @@ import { vxlan } from "./vxlan.ts";
 import { wireguard } from "./wireguard.ts";
 
 export type { BackendContext, Device, DeviceLink } from "./backend.ts";
-export { segmentLinks } from "./bridge.ts";
+export { segmentLinks, tunnelName as segmentTunnelOf } from "./bridge.ts";
 export { needsWireguard, vxlanHop } from "./vxlan.ts";
 export { carryByWireguard } from "./wireguard-route.ts";
 

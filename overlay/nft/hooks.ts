@@ -13,6 +13,7 @@ import { type FenceInput, fenceForwardRules, fenceOutputRules } from "./fence.ts
 import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
 import { isolationInputRules, isolationRules, outsideQueryRules } from "./isolation.ts";
 import { type DockerInput, outsideClientRules } from "./outside-clients.ts";
+import { type RevokedInput, revokedForwardRules } from "./revoked.ts";
 import { redirectRules } from "./segment.ts";
 import { separationInputRules, separationRules } from "./separation.ts";
 import { sourceRules } from "./source-rules.ts";
@@ -28,6 +29,7 @@ import {
   rule,
 } from "./syntax.ts";
 import { type FloorInput, floorSets } from "./tenant-floor.ts";
+import { machineForwardRules, machineInputRules, machineReachChains } from "./tenant-machines.ts";
 import { type TransitInput, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
 import { type SenderInput, vxlanSenderRules } from "./vxlan-senders.ts";
@@ -38,6 +40,7 @@ export type HookInput = SourceInput &
   DockerInput &
   FenceInput &
   FloorInput &
+  RevokedInput &
   SenderInput &
   TransitInput & { readonly poolGuards?: readonly PoolGuard[] };
 
@@ -64,6 +67,7 @@ export function hookChains(input: HookInput): NftObject[] {
     ...floorSets(input),
     ...guardedSets(input.poolGuards ?? []),
     plainSet("outer_links", "ifname", input.outerLinks ?? []),
+    ...machineReachChains(input),
     ...forwardChain(input, denial),
     ...inputChain(input, denial),
     ...outputChain(input),
@@ -85,6 +89,7 @@ function forwardChain(input: HookInput, denial: Denial): NftObject[] {
     ...branch(opening, [], "sources_opening", openingSources.dispatch),
     ...branch(opening, [], "sources_forward", sources.dispatch),
     ...branch(opening, [isInvalid], "invalid_forward", invalidForwardRules),
+    ...machineForwardRules(opening, input),
     ...transitRules(opening, input),
     ...outsideClientRules(opening, input),
     ...separationRules(opening, input),
@@ -92,6 +97,7 @@ function forwardChain(input: HookInput, denial: Denial): NftObject[] {
     ...branch(opening, [], "isolation", (target) => isolationRules(target, input)),
     chain(name, "filter", name, priorities.forward),
     ...fenceForwardRules(name, input),
+    ...revokedForwardRules(name, input),
     ...unassignedRules(name, poolGuards),
     ...wireguardForwardRules(name, input),
     rule(name, opensConnection, { goto: { target: opening } }),
@@ -115,6 +121,7 @@ function inputChain(input: HookInput, denial: Denial): NftObject[] {
     ...denial(name, opensConnection),
     ...branch(name, opensFromContainer, "isolation_input", isolation),
     ...vxlanSenderRules(name, input),
+    ...machineInputRules(name, input),
     ...outsideQueryRules(name),
     ...separationInputRules(name, input),
     ...sources.dispatch(name),

@@ -2,7 +2,7 @@
  * The rules that enforce the table of base/reach: which containers may open connections to which peers.
  *
  * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
- * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
+ * every node has the same table, so the receiving node checks only the machines of tenants (tenant-machines.ts). The operator's nodes reach all
  * containers, and source-table.ts keeps the outside away from internal networks. Replies pass, and
  * published ports are open to everybody but internal networks and tenants (tenant-floor.ts). On its own node an internal
  * container reaches only DNS and ICMP at the gateway: every service of the host that listens on all addresses listens

@@ -2,9 +2,10 @@
  * The nftables table of a node, as the JSON of libnftables-json(5) in the form in which nft lists it, so that
  * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
  * a container starts. It changes when a node joins (vxlan-senders.ts, outside-clients.ts), or when the host gets another
- * link (transit.ts) or gateway (unassigned.ts).
+ * link (transit.ts) or gateway (unassigned.ts), or a tenant's machine another block (tenant-machines.ts).
  *
  * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
+ * - `arrivals` and `from_…` check revoked nodes and the machines of tenants: see revoked.ts and tenant-machines.ts.
  * - `forward`, `input` and `output` call the chains that follow routing: see hooks.ts.
  * - `fenced` keeps the addresses of an ended node lease on the node: see fence.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
@@ -30,17 +31,21 @@ import { type HookInput, hookChains } from "./hooks.ts";
 import { probeDetours, untrackedProbes } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import { refusalChains } from "./refusals.ts";
+import { revokedSourceRules } from "./revoked.ts";
 import { segmentSources } from "./segment.ts";
 import { preroutingChains } from "./source-rules.ts";
 import { sourceSets } from "./source-scope.ts";
 import { chain, field, match, type NftObject, protocols, rule } from "./syntax.ts";
 import { remotePortChains } from "./tenant-floor.ts";
+import { machineSourceRules } from "./tenant-machines.ts";
 import { encryptedOutputChain } from "./wireguard.ts";
 
 export type TableInput = HookInput & Pick<NodeDesired, "published" | "pathProbes">;
 
 /** Hook priority by name in nft(8): srcnat. */
 const srcnatPriority = 100;
+/** After the reassembly of fragments, and before `antispoof`. */
+const arrivalPriority = -310;
 
 /** The desired objects of the table. */
 export function nodeTable(input: TableInput): NftObject[] {
@@ -49,6 +54,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     { table: { family: nftFamily, name: nftTableName } },
     ...refusalChains(),
     ...sourceSets(input),
+    ...arrivalChain(input),
     ...preroutingChains(input, probeDetours(input)),
     ...hookChains(input),
     chain("source_nat", "nat", "postrouting", srcnatPriority),
@@ -60,6 +66,13 @@ export function nodeTable(input: TableInput): NftObject[] {
     ...encryptedOutputChain(input),
     ...untrackedProbes(input),
   ];
+}
+
+/** Absent without rules, because a base chain costs every packet. */
+function arrivalChain(input: TableInput): NftObject[] {
+  const name = "arrivals";
+  const objects = [...revokedSourceRules(name, input), ...machineSourceRules(name, input)];
+  return objects.length === 0 ? [] : [chain(name, "filter", "prerouting", arrivalPriority), ...objects];
 }
 
 /** One transaction that replaces the table's contents with these objects. */

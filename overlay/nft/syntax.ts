@@ -25,6 +25,9 @@ export const protocols = [
 /** Matches the names of the VXLAN and the WireGuard device. */
 export const tunnelLinks = "heddle*";
 
+/** Follows the UDP header and four bytes of flags (RFC 7348 section 5). */
+export const vniField = { payload: { base: "th", offset: 96, len: 24 } };
+
 export function chain(name: string, type: string, hook: string, prio: number): NftObject {
   return { chain: { ...place, name, type, hook, prio, policy: "accept" } };
 }
@@ -113,6 +116,17 @@ export function jumpMap(
     .filter(([block]) => unused.delete(block))
     .map(([block, target]) => [cidrElement(block), { jump: { target } }]);
   const map = { ...place, name, type: `ipv${family}_addr`, map: "verdict", flags: ["interval"] };
+  return { map: elem.length === 0 ? map : { ...map, elem } };
+}
+
+/** A named map from single values to chains. The last entry of a value counts. */
+export function plainJumpMap(
+  name: string,
+  type: string,
+  targets: readonly (readonly [value: string, chain: string])[],
+): NftObject {
+  const elem = [...new Map(targets)].map(([value, target]) => [value, { jump: { target } }]);
+  const map = { ...place, name, type, map: "verdict" };
   return { map: elem.length === 0 ? map : { ...map, elem } };
 }
 

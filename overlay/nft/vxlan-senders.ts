@@ -6,7 +6,6 @@
  * Cost: a comparison for each packet to the host, and a look-up in a hash set for each one of VXLAN.
  */
 import { cidrFamily, familyOf, type Ip, privateRanges } from "../../base/addr/index.ts";
-import type { DeviceLink } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostPrefix, vxlanDevice } from "../entry/ownership.ts";
 import { meshProbePort } from "../wireguard/index.ts";
@@ -25,16 +24,13 @@ import {
   protocols,
   rule,
   tunnelLinks,
+  vniField,
 } from "./syntax.ts";
+import { type MachineInput, machineTunnelRules } from "./tenant-machines.ts";
 
-export interface SenderInput extends Pick<NodeDesired, "vxlanSenders"> {
+export interface SenderInput extends Pick<NodeDesired, "vxlanSenders" | "revoked">, MachineInput {
   readonly self: Pick<NodeDesired["self"], "vxlanPort">;
-  /** The links of the backends. */
-  readonly devices?: readonly DeviceLink[];
 }
-
-/** Follows the UDP header and four bytes of flags (RFC 7348 section 5). */
-const vniField = { payload: { base: "th", offset: 96, len: 24 } };
 
 /** Matches a probe of the mesh, by the frame after the VXLAN header: its type, its IP protocol and its destination port. */
 const meshProbe = [
@@ -43,10 +39,8 @@ const meshProbe = [
   match("==", { payload: { base: "th", offset: 52 * 8, len: 16 } }, meshProbePort),
 ];
 
-export function vxlanSenderRules(
-  inChain: string,
-  { self, vxlanSenders, devices = [] }: SenderInput,
-): NftObject[] {
+export function vxlanSenderRules(inChain: string, input: SenderInput): NftObject[] {
+  const { self, vxlanSenders, revoked, devices = [] } = input;
   const tunnels = devices.filter((device) => device.kind === "vxlan");
   if (!vxlanSenders || tunnels.length === 0) return [];
   const { nodes, segmentNodes = [], admitsPrivate } = vxlanSenders;
@@ -55,14 +49,14 @@ export function vxlanSenderRules(
       .filter((tunnel) => (tunnel.name !== vxlanDevice) === isSegment)
       .map(({ vni }) => rule(name, match("==", vniField, vni), ...refuse("vxlan-sender")));
   const privateSources = (name: string) =>
-    privateRanges.map((range) =>
-      rule(
-        name,
-        match("==", field(cidrFamily(range) === 4 ? "ip" : "ip6", "saddr"), cidrElement(range)),
-        pass,
-      ),
-    );
+    privateRanges.map((range) => {
+      const family = cidrFamily(range);
+      const source = field(family === 4 ? "ip" : "ip6", "saddr");
+      const isCurrent = revoked ? [match("!=", source, `@revoked_machines${family}`)] : [];
+      return rule(name, match("==", source, cidrElement(range)), ...isCurrent, pass);
+    });
   return branch(inChain, [match("==", field("udp", "dport"), self.vxlanPort)], "vxlan_senders", (name) => [
+    ...machineTunnelRules(name, input),
     ...admit(name, "vxlan_nodes", nodes),
     // source-table.ts refuses these packets, and names the cause.
     ...[`${hostPrefix}*`, tunnelLinks].map((each) => rule(name, link("iifname", "==", each), pass)),

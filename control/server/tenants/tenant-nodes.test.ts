@@ -20,20 +20,26 @@ import {
 
 const members = peerGroupService("00000000000000aa");
 
+const at = (address: string) => ({ address: parseIp(address), underlay: [parseIp(address)] });
+
 async function open() {
   const fabric = new TestFabric();
   onTestFinished(() => fabric.close());
   const { store, pools } = fabric;
   const put = (key: string, value: object) => store.txn({ success: [putRecord(key, value)] });
-  for (const [at, name] of ["physics", "genomics", "office"].entries()) {
+  for (const [index, name] of ["physics", "genomics", "office"].entries()) {
     const labels = name === "office" ? {} : { [tenantLabel]: name };
     if (name !== "office") await put(tenantsPrefix + name, { quotas: { peers: 7 } });
-    await pools.createNetwork({ name, labels, pools: [{ cidr: parseCidr(`10.${at + 1}.0.0/16`) }] });
+    await pools.createNetwork({ name, labels, pools: [{ cidr: parseCidr(`10.${index + 1}.0.0/16`) }] });
   }
   const trust = new CertificateIssuer({ store, clock });
   const server = await fabric.server({ trust, pools: guardedPools(pools) });
   const servers = [server.address];
-  async function node(name: string, tenant?: string, options: Partial<ControlClientOptions> = {}) {
+  async function node(
+    name: string,
+    tenant?: string,
+    { address, ...options }: Partial<ControlClientOptions> & { readonly address?: string } = {},
+  ) {
     const { text: token } = await trust.createToken(tenant ? { tenant } : {});
     const own = await AgentTrust.open({
       node: name,
@@ -45,7 +51,11 @@ async function open() {
     onTestFinished(() => own.close());
     const { client } = fabric.agent(servers, {
       trust: own,
-      node: { ...fabric.identity(name), vtepMac: parseMac(`02:00:00:00:01:0${tenant ? 1 : 2}`) },
+      node: {
+        ...fabric.identity(name),
+        ...at(address ?? (tenant ? "192.0.2.11" : "192.0.2.12")),
+        vtepMac: parseMac(`02:00:00:00:01:0${tenant ? 1 : 2}`),
+      },
       ...options,
     });
     await vi.waitFor(() => expect(client.state.connected || client.state.error).toBeTruthy(), 20_000);
@@ -156,6 +166,18 @@ test("it asks only the machines of its tenant, and gets no report on public addr
 test("it cannot join with the VXLAN MAC address of another owner's node", async () => {
   const { node } = await open();
   await node("p1", "physics");
-  const { client } = await node("g1", "genomics");
+  const { client } = await node("g1", "genomics", { address: "192.0.2.13" });
   expect(client.state.error?.message).toContain("another owner has its VXLAN MAC address");
+});
+
+test("it cannot report the address of another owner's node, until that node is forgotten", async () => {
+  const { node, writer } = await open();
+  const gone = await node("n1");
+  const { client } = await node("p1", "physics", { address: "192.0.2.12" });
+  expect(client.state.error?.message).toMatch(
+    /another owner has its address 192.0.2.12.*heddle node forget n1/,
+  );
+  await gone.client.close();
+  await writer.removeNode("n1");
+  await vi.waitFor(() => expect(client.state.connected).toBe(true), 20_000);
 });

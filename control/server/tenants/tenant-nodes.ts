@@ -18,6 +18,7 @@ import type { HelloNode } from "../session/read-hello.ts";
 import type { Confinement } from "../session/session.ts";
 import { ViewHub } from "../views/view-hub.ts";
 import type { ViewFeed, ViewSink } from "../views/view-source.ts";
+import { assertOwnAddresses } from "./own-addresses.ts";
 import { ownRegistrations } from "./own-registrations.ts";
 import { visibleItem } from "./visible-items.ts";
 
@@ -65,9 +66,11 @@ export class TenantNodes {
     });
   }
 
-  /** @throws CONTROL_INVALID_NODE if the node would get the VXLAN packets of another owner's node */
-  confinementOf({ name, vtepMac }: HelloNode, tenant: string): Confinement {
+  /** @throws CONTROL_INVALID_NODE if the node reports an address or the VXLAN MAC address of another owner's node */
+  confinementOf(agent: HelloNode, tenant: string): Confinement {
     const { hub, registry, clock, limits } = this.#options;
+    const { name, vtepMac } = agent;
+    assertOwnAddresses(agent, registry);
     const isRival = ({ name: other, fabric }: NodeRecord) =>
       other !== name && fabric?.vtepMac === vtepMac && fabric.tenant !== tenant;
     if (registry.nodes().some(isRival))

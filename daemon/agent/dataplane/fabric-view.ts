@@ -37,6 +37,7 @@ import {
   nodesPrefix,
 } from "../../../registry/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
+import { untrustedNodes } from "./untrusted-nodes.ts";
 
 export interface FabricView {
   readonly networks: ReadonlyMap<string, NetworkRecord>;
@@ -190,7 +191,7 @@ export function desiredOf(
   const shared = sharedAddresses(view);
   for (const [name, prefixes] of view.prefixes) {
     const fabric = view.nodes.get(name)?.fabric;
-    if (name === self.name || !fabric) continue;
+    if (name === self.name || !fabric || fabric.isRevoked) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
     const isShared = underlay.some((ip) => shared.has(ip) || self.underlay.includes(ip));
     const sharing = isShared && { sharesAddress: true as const };
@@ -203,6 +204,7 @@ export function desiredOf(
     remotes,
     endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
+    ...untrustedNodes(view, self.name),
   };
 }
 
@@ -211,6 +213,7 @@ function sharedAddresses({ nodes }: FabricView): ReadonlySet<Ip> {
   const seen = new Set<Ip>();
   const shared = new Set<Ip>();
   for (const { fabric } of nodes.values())
-    for (const ip of fabric?.underlay ?? []) (seen.has(ip) ? shared : seen).add(ip);
+    for (const ip of fabric && !fabric.isRevoked ? fabric.underlay : [])
+      (seen.has(ip) ? shared : seen).add(ip);
   return shared;
 }

@@ -184,7 +184,9 @@ export class NodeBgp {
     const subnets = addresses.map(({ ip, prefix }) => cidrFromIp(ip, prefix));
     const isOnLink = (address: Ip) => subnets.some((subnet) => cidrContains(subnet, address));
     const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
-      fabric && name !== self.name ? [{ name, zone: fabric.zone, underlay: fabric.underlay }] : [],
+      fabric && !fabric.isRevoked && name !== self.name
+        ? [{ name, zone: fabric.zone, underlay: fabric.underlay }]
+        : [],
     );
     const routers = routersOf(view, self);
     const poolsOf = (isLearnedByBgp: boolean) =>

@@ -15,11 +15,11 @@ import {
   type Ip,
   ipAdd,
   isLinkLocal,
+  rangeWithout,
 } from "../../../base/addr/index.ts";
 import { type Address, chosenRoute, type Kernel, type Link, type Route } from "../../../kernel/index.ts";
 import { isGuestPort, isOurs, routeProtocol } from "../../../overlay/index.ts";
 import { isMasqueradeSource } from "./masquerade-source.ts";
-import { rangeWithout } from "./range-without.ts";
 
 /** A route of the host to a part of the range, such as that of a LAN in a site's wider range. */
 export interface WayPart {

@@ -13,6 +13,7 @@
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, type Family, type Ip } from "../../../base/addr/index.ts";
 import {
+  foreignSourceChain,
   hostPrefix,
   type NftObject,
   nftSyntax,
@@ -46,6 +47,7 @@ const isOriginal = match("==", { ct: { key: "direction" } }, "original");
 const isNew = match("in", { ct: { key: "state" } }, "new");
 const hasStatus = (flag: string) => match("in", { ct: { key: "status" } }, flag);
 const isLocal = (side: Side) => match("==", { fib: { result: "type", flags: [side] } }, "local");
+const inTransit = (side: Side) => match("==", field("ip", side), cidrElement(transitRanges[4]));
 const tcp = (name: string, value: number) => match("==", field("tcp", name), value);
 const isProbe = [tcp("sport", gatewayProbePorts.sourcePort), tcp("dport", gatewayProbePorts.port)];
 const isAnswer = [tcp("sport", gatewayProbePorts.port), tcp("dport", gatewayProbePorts.sourcePort)];
@@ -88,6 +90,7 @@ export function withRouteRules(routing: Routing, table: readonly NftObject[]): N
     ...markRules(used),
     ...natRules(routing, used),
     ...hostRules(used),
+    rule(foreignSourceChain, inTransit("saddr"), inTransit("daddr"), ...isProbe, pass),
     rule("probes_output", ...isProbe, { notrack: null }),
     ...used.flatMap(exceptions),
   ];
@@ -194,7 +197,6 @@ function inboundRefusals(name: string, terms: Terms): NftObject[] {
 /** The kernel answers for each range that it serves, so a gateway keeps its clients while its agent restarts. */
 function probeRules(inChain: string, routing: Routing): NftObject[] {
   const { own, routes } = routing;
-  const inTransit = (side: Side) => match("==", field("ip", side), cidrElement(transitRanges[4]));
   const toSelf = match("==", field("ip", "daddr"), own[4]);
   const exits = routes.filter(({ role }) => role === "exit");
   return branch(inChain, [inTransit("daddr"), inTransit("saddr")], "routes_probes", (target) => [

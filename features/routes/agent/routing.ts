@@ -3,7 +3,14 @@
  *
  * A node takes part in a route as its gateway, as a relay, or because it has clients. Other nodes get nothing of it.
  */
-import { type Cidr, cidrFamily, cidrOverlaps, hostCidr, isLinkLocal } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFamily,
+  cidrOverlaps,
+  hostCidr,
+  isLinkLocal,
+  rangeWithout,
+} from "../../../base/addr/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { backendOf } from "../../../overlay/index.ts";
@@ -11,7 +18,6 @@ import type { FabricIdentity } from "../../../registry/index.ts";
 import { admittedNetworks, hasTunnels, poolsFor, type RouteRecord, whyLostGateway } from "../route.ts";
 import type { TransitAddress } from "../transit-addresses.ts";
 import type { ExitGuard, HostWays, Way, WayPart } from "./host-ways.ts";
-import { rangeWithout } from "./range-without.ts";
 
 /** A route in which this node takes part. */
 export interface Involvement {

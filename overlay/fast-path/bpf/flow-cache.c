@@ -36,6 +36,7 @@ struct note {
   __u32 generation;
   __u32 hash;  // on the VXLAN device
   __u16 token;
+  __u16 sender_mac[ETH_ALEN / 2];  // the source of the frame inside VXLAN
   bool is_handshake, is_in_tunnel;
 };
 
@@ -118,6 +119,8 @@ INLINE struct note *take_note(struct __sk_buff *skb, const struct packet *packet
   __u16 token = ++all->count | TOKEN_BIT;
   struct note *note = &all->each[token % NOTES_MAX];
   *note = (struct note){*packet, .generation = now->generation, .token = token};
+  __u32 mac_at = offsetof(struct envelope, inner.h_source);
+  if (packet->flow.sender && bpf_skb_load_bytes(skb, mac_at, note->sender_mac, ETH_ALEN)) return NULL;
   skb->tc_index = token;
   return note;
 }
@@ -241,7 +244,7 @@ INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const str
   step->translates = changed != 0;
   step->address_difference = bpf_csum_diff(old, sizeof step->tuple.addresses, new, sizeof step->tuple.addresses, 0);
   if (bpf_skb_load_bytes(skb, 0, &step->envelope, at) || !store(before, &learned)) return false;
-  if (!note->borrowed.expires_ns) record_tunnel(&before->flow, step, note->hash, now);
+  if (!note->borrowed.expires_ns) record_tunnel(&before->flow, step, note->hash, note->sender_mac, now);
   return true;
 }
 

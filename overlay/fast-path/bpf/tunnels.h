@@ -1,7 +1,7 @@
 // Spares short connections the outer half of VXLAN: a route, all hooks of netfilter and a new conntrack entry at each node.
 // The packet inside still takes the normal path on both nodes, or the step of its own flow.
 //
-// What Linux does to the outer packet depends only on the other node. So the step of any flow also yields a step for that
+// What Linux does to the outer packet depends only on the other node and its MAC address. So the step of any flow also yields a step for that
 // node, under a key without a protocol. A packet that took a shortcut records none, so only Linux renews these steps.
 //
 // Source: udp_flow_src_port() in include/net/udp.h.
@@ -24,8 +24,10 @@ INLINE void key_towards(struct flow *key, const struct ethhdr *inner) {
   __builtin_memcpy((__u16 *)key->tuple.addresses, inner->h_dest, ETH_ALEN);
 }
 
-INLINE void key_from(struct flow *key, const struct flow *flow) {
+// `mac` is the source of the inner frame. nftables ties it to the sender (nft/tenant-machines.ts).
+INLINE void key_from(struct flow *key, const struct flow *flow, const __u16 *mac) {
   *key = (struct flow){.link = flow->link, .sender = flow->sender};
+  __builtin_memcpy((__u16 *)key->tuple.addresses, mac, ETH_ALEN);
 }
 
 // All packets of a flow must have one outer port, or routers and network cards would spread and reorder them.
@@ -41,11 +43,12 @@ INLINE __u32 port_count_of(__u16 chosen, __u32 hash, const struct settings *now)
   return is_fewer == is_all ? 0 : fewer + is_all;
 }
 
-// `step` was just recorded for `flow`, whose packet had `hash` on the VXLAN device.
-INLINE void record_tunnel(const struct flow *flow, struct step *step, __u32 hash, const struct settings *now) {
+// `step` was just recorded for `flow`, whose packet had `hash` on the VXLAN device, or came from `mac`.
+INLINE void record_tunnel(const struct flow *flow, struct step *step, __u32 hash, const __u16 *mac,
+                          const struct settings *now) {
   struct flow key;
   step->port_count = step->wraps ? port_count_of(step->envelope.udp.source, hash, now) : 0;
-  if (flow->sender) key_from(&key, flow);
+  if (flow->sender) key_from(&key, flow, mac);
   else if (step->port_count) key_towards(&key, &step->envelope.inner);
   else return;
   write_step(&key, step);
@@ -79,8 +82,10 @@ INLINE int unwrap(struct __sk_buff *skb, const struct packet *packet, struct ste
   // A reset must stay behind the FIN that conntrack.h puts before it.
   if (!packet->flow.sender || !is_tcp(packet) || packet->flags & TCP_RST || packet->needs_device || skb->gso_size)
     return NEXT;
+  const struct ethhdr *inner = header_at(skb, offsetof(struct envelope, inner), sizeof *inner);
+  if (!inner) return NEXT;
   struct flow key;
-  key_from(&key, &packet->flow);
+  key_from(&key, &packet->flow, (const __u16 *)inner->h_source);
   if (!find_step(step, &key, now)) return NEXT;
   if (bpf_skb_load_bytes(skb, offsetof(struct envelope, inner), &step->envelope.ethernet, ETH_HLEN) || shrink(skb, packet))
     return NEXT;

@@ -1,5 +1,5 @@
 /** Subtracts blocks from a range. Pure. */
-import { type Cidr, cidrContainsCidr, cidrOverlaps, cidrPrefix, subnets } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContainsCidr, cidrOverlaps, cidrPrefix, subnets } from "./cidr.ts";
 
 /** Returns the fewest blocks that cover the rest, in order: at most one per bit of each hole. */
 export function rangeWithout(range: Cidr, holes: readonly Cidr[]): Cidr[] {

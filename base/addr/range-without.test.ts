@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCidr } from "../../../base/addr/index.ts";
+import { parseCidr } from "./cidr.ts";
 import { rangeWithout } from "./range-without.ts";
 
 test.each([

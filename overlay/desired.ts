@@ -49,6 +49,8 @@ export interface RemoteTunnel {
   readonly isVxlanClosed?: true;
   /** VXLAN would reach the node, and is avoided only because it is readable. Layer-2 networks have no other tunnel. */
   readonly carriesFrames?: true;
+  /** The way leads over public addresses, so no backend but `bgp` may take it without WireGuard. */
+  readonly isSealed?: true;
   /** The ports of the two nodes that must be open for a handshake, in words. */
   readonly ports?: string;
 }

@@ -285,6 +285,7 @@ export {
   type EncryptionSetting,
   encryptionKey,
   encryptionOf,
+  readEncryption,
   writeEncryption,
 } from "./wireguard/encryption-setting.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";

@@ -7,7 +7,7 @@ import { print } from "../print.ts";
 const path = "/v1/heddle/encryption";
 
 const meanings = {
-  on: "on: nodes use WireGuard between public addresses; a plain path that is in use ends with its first handshake",
+  on: "on: nodes use WireGuard between public addresses",
   off: "off: nodes use unencrypted VXLAN wherever it passes",
   unset: "unset: nodes use unencrypted VXLAN wherever it passes; change that with `heddle encryption on`",
 } as const;

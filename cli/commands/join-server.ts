@@ -18,6 +18,7 @@ import {
 import { readMarker } from "../../store/index.ts";
 import { besideConsul } from "../setup/beside-consul.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { assertCanEncrypt } from "../setup/encryption.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import type { JoinWord } from "../setup/join-word.ts";
 import { LineServers } from "../setup/line-servers.ts";
@@ -69,6 +70,7 @@ export async function joinServer({ servers, token }: JoinWord, given: SetupOptio
     firstTrusted: (addresses, failed) => firstTrustedServer(addresses, parsed, failed),
   });
   const found = isAdmitted ? undefined : await line.find();
+  if (!certified) await assertCanEncrypt(found, address, own);
   const join = { servers: [...new Set([found?.server ?? server, ...servers])], token };
   const place = {
     dataDir,

@@ -20,6 +20,7 @@ import { hostAddresses, loadMemberPurge } from "../../daemon/index.ts";
 import { duration } from "../options.ts";
 import { besideConsul } from "../setup/beside-consul.ts";
 import { carryOut, hostName, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
+import { assertCanEncrypt } from "../setup/encryption.ts";
 import { chooseFastPath } from "../setup/fast-path.ts";
 import { JoinRetry } from "../setup/join-retry.ts";
 import { parseJoinWord } from "../setup/join-word.ts";
@@ -98,6 +99,7 @@ export async function join(
   const address = await addressOf(machine, options.advertise, server);
   const isOtherFabric = certified !== undefined && certified.fabric !== fabric;
   if (isOtherFabric && !options.force) throw otherFabric(node);
+  if (!certified || isOtherFabric) await assertCanEncrypt(found, address, desired);
   const known = poolsIn(status);
   await carryOut(
     {

@@ -71,11 +71,17 @@ export async function authorityOfToken(
   token: JoinToken,
   signal?: AbortSignal,
 ): Promise<string> {
-  return authorityIn(
-    await askForAuthorities(server, token.isEphemeral ? token.fingerprint : "", signal),
-    server,
-    token,
-  );
+  return (await greet(server, token, signal)).authority;
+}
+
+/** Like `authorityOfToken`, with the server's unauthenticated advice for a new machine. */
+export async function greet(
+  server: string,
+  token: JoinToken,
+  signal?: AbortSignal,
+): Promise<{ readonly authority: string; readonly requiresEncryption: boolean }> {
+  const reply = await askForAuthorities(server, token.isEphemeral ? token.fingerprint : "", signal);
+  return { authority: authorityIn(reply, server, token), requiresEncryption: reply.requiresEncryption };
 }
 
 /** The reply may come from anybody. */

@@ -5,13 +5,15 @@
 import { systemClock } from "../../base/clock/index.ts";
 import { firstReached } from "../agent/first-reached.ts";
 import { controlClientLimits } from "../limits.ts";
-import { authorityOfToken } from "./enrollment.ts";
+import { greet } from "./enrollment.ts";
 import type { JoinToken } from "./join-token.ts";
 
 export interface TrustedServer {
   readonly server: string;
   /** As `authorityOfToken` returns it. */
   readonly authority: string;
+  /** The fabric has no unencrypted paths between public addresses. */
+  readonly requiresEncryption?: boolean;
 }
 
 /** Tries the addresses in their order, each next one after a hedging delay. Returns undefined if all have failed. */
@@ -22,12 +24,12 @@ export async function firstTrustedServer(
 ): Promise<TrustedServer | undefined> {
   const begin = async (server: string) => {
     const ending = new AbortController();
-    const authority = authorityOfToken(server, token, ending.signal);
+    const greeting = greet(server, token, ending.signal);
     return {
       server,
-      authority,
+      greeting,
       reach: async () => {
-        await authority;
+        await greeting;
       },
       close: async () => ending.abort(),
     };
@@ -40,5 +42,5 @@ export async function firstTrustedServer(
     limits: controlClientLimits,
     signal: new AbortController().signal,
   });
-  return first && { server: first.candidate.server, authority: await first.candidate.authority };
+  return first && { server: first.candidate.server, ...(await first.candidate.greeting) };
 }

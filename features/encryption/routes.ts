@@ -7,7 +7,7 @@ const encryption = z
     setting: z
       .enum(["on", "off", "unset"])
       .describe(
-        "`unset`: an earlier release created the fabric, and its nodes do not encrypt by themselves.",
+        "`unset`: an earlier release created the fabric, and its nodes do not encrypt until the upgrade is finished.",
       ),
     earlierNodes: z.array(z.string()).describe("Always empty. The commands of release 0.10.0 read it."),
   })
@@ -39,7 +39,8 @@ export function encryptionOperations(backend: EncryptionBackend): readonly Opera
       needs: "operator:write",
       method: "PUT",
       path,
-      summary: "Turns encryption between public addresses on or off. Connections survive the change.",
+      summary:
+        "Turns encryption between public addresses on or off. Connections survive the change if WireGuard passes.",
       body: z.strictObject({ setting: z.enum(["on", "off"]) }),
       answers,
       handle: async (call, { body }) => json(call, await backend.write(body.setting)),

@@ -53,6 +53,16 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
   return [statusRow("encryption", problems, { lead, details })];
 }
 
+/** Returns the nodes whose plain paths the finish of the upgrade closes. */
+export function closingPaths(facts: EncryptionFacts): string[] {
+  const { remotes, paths, networks } = facts;
+  const mesh = new Map(paths.map((path) => [path.node, path]));
+  const closing = { ...facts, networks: networks.filter((network) => !backendOf(network)?.usesBgp) };
+  return remotes.flatMap((remote) =>
+    plainPaths(remote, mesh.get(remote.name), closing).length > 0 ? remote.name : [],
+  );
+}
+
 function plainPaths(
   remote: RemoteNode,
   path: MeshPath | undefined,

@@ -31,7 +31,7 @@ import {
   wireguardLinkName,
 } from "../../overlay/index.ts";
 import { refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
-import { encryptionComponents } from "./encryption-status.ts";
+import { closingPaths, encryptionComponents } from "./encryption-status.ts";
 import { FirewallWatch } from "./firewall-watch.ts";
 import type { KeyChange } from "./key-change.ts";
 import { Sites } from "./sites.ts";
@@ -139,6 +139,19 @@ export class NodeWireguard {
 
   get paths(): readonly MeshPath[] {
     return this.#isNeeded && this.#mesh ? this.#mesh.paths : [];
+  }
+
+  /** The nodes whose plain paths the finish of the upgrade closes. */
+  get closingPaths(): readonly string[] {
+    const sites = this.#sites;
+    if (!sites?.hasPublicAddress || sites.view.isRaised) return [];
+    return closingPaths({
+      sites,
+      remotes: this.#remotes,
+      networks: this.#networks,
+      paths: this.paths,
+      ownFault: undefined,
+    });
   }
 
   pathTo(node: string): MeshPath | undefined {

@@ -1,5 +1,5 @@
 /** The part that runs the WireGuard mesh and adds its tunnels to the desired state. */
-import { agentPart, connectionPart, dataplanePart } from "../../daemon/agent/index.ts";
+import { agentPart, connectionPart, dataplanePart, nodePathsMax } from "../../daemon/agent/index.ts";
 import { KeyChange } from "./key-change.ts";
 import { wireguardKeyPart } from "./key-part.ts";
 import { wireguardFiles } from "./purge-wireguard.ts";
@@ -29,6 +29,10 @@ export const wireguardPart = agentPart({
         ...(wireguard.isVxlanClosed && { isVxlanClosed: true }),
       }),
       pending: () => wireguard.settled().then((problem) => problem && `its WireGuard peers: ${problem}`),
+      report() {
+        const nodes = wireguard.closingPaths.slice(0, nodePathsMax);
+        return nodes.length > 0 ? { "plain-paths": { nodes } } : {};
+      },
       status: () => wireguard.components(),
     };
   },

@@ -98,7 +98,11 @@ export class Sites {
       if (!fabric) return [];
       const { rule, ports } = this.others.get(name) ?? {};
       const isEncrypted = (rule === "closed" || rule === "fallback") && this.arePublic(name);
-      const facts = { ...(ports && { ports }), ...(isEncrypted && { carriesFrames: true as const }) };
+      const facts = {
+        ...(ports && { ports }),
+        ...(isEncrypted && { carriesFrames: true as const }),
+        ...(rule === "sealed" && { isSealed: true as const }),
+      };
       return [{ ...(known.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel: { ...tunnel, ...facts } }];
     });
     return [...remotes.filter(({ name }) => !tunnels.has(name) && this.#isOpen(name)), ...members];
@@ -120,9 +124,7 @@ export class Sites {
 
   /** Returns true if a tunnel between this node and the other one has a public address at both ends. */
   arePublic(name: string): boolean {
-    const { address } = this.others.get(name) ?? {};
-    const own = tunnelAddress(this.self, this.self);
-    return [own, address].every((ip) => ip !== undefined && isPublicIp(ip));
+    return arePublic(tunnelAddress(this.self, this.self), this.others.get(name)?.address);
   }
 
   #isOpen(name: string): boolean {
@@ -138,12 +140,17 @@ export class Sites {
 
   #locate(name: string, node: FabricIdentity, surroundings: Surroundings): OtherNode {
     const { self } = this;
-    const reach = reachOf(self, node, surroundings);
     const address = tunnelAddress(self, node);
     const own = tunnelAddress(self, self);
+    const encrypts = this.view.encryption === "on";
+    const isStrict = encrypts && this.view.isRaised;
+    const found = reachOf(self, node, surroundings);
+    // The other customers of a provider share its public subnets.
+    const reach = found === "link" && isStrict && arePublic(own, address) ? "public" : found;
     const rule = vxlanRule({
       reach,
-      encrypts: this.view.encryption === "on",
+      encrypts,
+      isStrict,
       isDeclared: [self, node].some(({ wireguard }) => wireguard?.publicAddress),
       hasPublicUnderlay: own !== undefined && isPublicIp(own),
     });
@@ -152,6 +159,10 @@ export class Sites {
     const ports = ends.length > 0 && reach !== "link" ? ends.toSorted().join(" and ") : undefined;
     return { reach, rule, address, ports };
   }
+}
+
+function arePublic(...addresses: readonly (Ip | undefined)[]): boolean {
+  return addresses.every((ip) => ip !== undefined && isPublicIp(ip));
 }
 
 /** Empty for a node that other sites cannot reach. */

@@ -13,3 +13,8 @@ export async function wireguardDevice(
     ? new (await import("./kernel-device.ts")).KernelDevice(name, netns)
     : new (await import("./userspace-device.ts")).UserspaceDevice(name);
 }
+
+/** Creates no device. @throws KERNEL_REFUSED */
+export async function kernelHasWireguard(): Promise<boolean> {
+  return (await import("./kernel-device.ts")).hasFamily();
+}

@@ -74,6 +74,17 @@ export class KernelDevice implements WireguardDevice {
   }
 }
 
+/** Linux loads the module for this question. */
+export function hasFamily(): boolean {
+  try {
+    withSocket(protocol.generic, undefined, findFamily);
+    return true;
+  } catch (error) {
+    if (refusedErrno(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
 function findFamily(socket: NetlinkSocket): number {
   const answer = socket.ask("find the netlink family wireguard", controller.type, (writer) =>
     writeGenericHeader(writer, controller.getFamily).attributeText(controller.familyName, "wireguard"),

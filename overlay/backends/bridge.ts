@@ -80,7 +80,11 @@ function devices(context: BackendContext): Device[] {
 function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): CarryResult {
   const { self, network } = context;
   if (remote.tunnel?.avoidsVxlan && !remote.tunnel.carriesFrames)
-    return unable("bridge: only WireGuard reaches it, which carries no frames");
+    return unable(
+      "bridge: only WireGuard reaches it, which carries no frames",
+      remote.tunnel.isSealed &&
+        "use a network with the backend auto, or accept plain text with `heddle encryption off`",
+    );
   const routed = vxlan.carry(remote, prefix, context);
   const outer = outerFamily(self.underlay);
   const destination = outer && firstOf(outer, remote.underlay);

@@ -1,5 +1,5 @@
 /**
- * `direct`: a plain route to the other node's underlay address, for nodes on the same link.
+ * `direct`: a plain route to the other node's underlay address, for nodes on the same link. Between public addresses, it takes WireGuard.
  *
  * Cost: 1 route per block, no encapsulation, full MTU. The kernel resolves the next hop by ARP or ND like any
  * other neighbour. An IPv4 block may use an IPv6 next hop (RTA_VIA, as in RFC 8950); an IPv6 block needs
@@ -9,10 +9,12 @@ import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
 import { firstOf } from "../underlay.ts";
 import { type Backend, type BackendContext, blockRoute, type CarryResult, unable } from "./backend.ts";
+import { carryByWireguard } from "./wireguard-route.ts";
 
 const hopFamilies = { 4: [4, 6], 6: [6] } as const;
 
 function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): CarryResult {
+  if (remote.tunnel?.isSealed && remote.tunnel.avoidsVxlan) return carryByWireguard(remote, prefix, context);
   const families = hopFamilies[cidrFamily(prefix)];
   let tried: string | undefined;
   for (const family of families) {

@@ -37,7 +37,9 @@ export async function readInheritedPaths(kernel: Kernel, linkName: string): Prom
     const { rule = "open", address } = member.far ?? {};
     // Where VXLAN needs a permission, only a route that this address of the node already has is kept.
     const isPlain = ({ linkIndex }: Route) =>
-      rule === "closed" || rule === "fallback" ? linkIndex === vxlan?.index : linkIndex !== link?.index;
+      rule === "sealed" || rule === "closed" || rule === "fallback"
+        ? linkIndex === vxlan?.index
+        : linkIndex !== link?.index;
     const hasMoved = rule !== "open" && !reached.has(address);
     return {
       hop: (relay ?? member).name,

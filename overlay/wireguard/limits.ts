@@ -26,6 +26,8 @@ export const wireguardLimits = {
   lateIntervalsMax: 16,
   /** Rounds without a handshake after which hosts without `--public-address` try VXLAN. */
   fallbackRounds: 12,
+  /** Rounds for which a plain path between public addresses waits for WireGuard, after encryption was turned on. */
+  graceRounds: 30,
   /** Rounds for which a private address that has never answered is probed; then it gets one probe in as many rounds. */
   guessRounds: 30,
   /** Rounds for which a node that has left VXLAN still asks the other one to accept it. */

@@ -230,7 +230,8 @@ export class MeshPeer {
         this.#mtus.mtu,
       ].join(),
       isDirect: this.isDirect,
-      isUnfinished: rttMs.has(node.name) && (!this.isDirect || this.#nextEndpoint !== undefined),
+      isUnfinished:
+        vxlan.isExpiring || (rttMs.has(node.name) && (!this.isDirect || this.#nextEndpoint !== undefined)),
     });
   }
 

@@ -70,6 +70,7 @@ test("a zone or the server's address joins two private ranges, but not for a hos
 const declared: PairFacts = {
   reach: "public",
   encrypts: true,
+  isStrict: false,
   isDeclared: true,
   hasPublicUnderlay: false,
 };
@@ -77,6 +78,9 @@ const declared: PairFacts = {
 test.each([
   [{}, "closed"],
   [{ isDeclared: false }, "fallback"],
+  [{ isStrict: true }, "sealed"],
+  [{ isStrict: true, isDeclared: false }, "sealed"],
+  [{ isStrict: true, reach: "private" }, "proof"],
   [{ encrypts: false }, "open"],
   [{ reach: "link" }, "open"],
   [{ reach: "private" }, "proof"],
@@ -110,6 +114,7 @@ test.each([
     { hasAnswered: true, isSameSite: true, hasWaited: true, hasDevice: false },
     "forbidden",
   ],
+  ["sealed", "public", { hasAnswered: true, hasWaited: true, hasDevice: false }, "expiring"],
   ["closed", "own", { hasAnswered: true, isSameSite: true }, "forbidden"],
   ["closed", "unknown", { hasWaited: true, hasRelay: false }, "unproven"],
   ["closed", "unknown", { hasAnswered: true }, "allowed"],

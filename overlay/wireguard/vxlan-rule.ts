@@ -34,16 +34,18 @@ export type Reach = "link" | "public" | "private" | "unknown" | "own";
  * - `trial`: the same, but VXLAN is given up for good unless it answers
  * - `proof`: WireGuard from the start, and VXLAN while that answers
  * - `fallback`: like `closed`, but like `proof` while no handshake has ever succeeded
- * - `closed`: only WireGuard
+ * - `closed`: only WireGuard, once that answers
+ * - `sealed`: only WireGuard, also if that never answers
  */
-export type VxlanRule = "open" | "trial" | "proof" | "fallback" | "closed";
+export type VxlanRule = "open" | "trial" | "proof" | "fallback" | "closed" | "sealed";
 
 /**
  * - `allowed`: VXLAN is used while it answers
  * - `unproven`: the same for a path that is in use; after that it is not probed again
  * - `forbidden`: a path that is in use is left as soon as WireGuard answers
+ * - `expiring`: the same, but the path is left after `graceRounds` in any case
  */
-export type Permission = "allowed" | "unproven" | "forbidden";
+export type Permission = "allowed" | "unproven" | "forbidden" | "expiring";
 
 export interface Evidence {
   /** A message of the other node has ever arrived through WireGuard. */
@@ -88,6 +90,8 @@ export interface PairFacts {
   readonly reach: Reach;
   /** The setting of the fabric is on. */
   readonly encrypts: boolean;
+  /** The upgrade is finished. Until then, a path between public addresses may fall back to VXLAN, as in release 0.10.0. */
+  readonly isStrict: boolean;
   /** One of the two nodes has `--public-address`. */
   readonly isDeclared: boolean;
   readonly hasPublicUnderlay: boolean;
@@ -145,7 +149,7 @@ export function reachOf(self: Place, node: Place, { routes, bridges = [], server
 }
 
 export function vxlanRule(facts: PairFacts): VxlanRule {
-  const { reach, encrypts, isDeclared, hasPublicUnderlay } = facts;
+  const { reach, encrypts, isStrict, isDeclared, hasPublicUnderlay } = facts;
   if (!encrypts) return reach === "unknown" ? "trial" : "open";
   switch (reach) {
     case "link":
@@ -153,6 +157,7 @@ export function vxlanRule(facts: PairFacts): VxlanRule {
     case "private":
       return "proof";
     case "public":
+      if (isStrict) return "sealed";
       return isDeclared ? "closed" : "fallback";
     case "unknown":
       return isDeclared || hasPublicUnderlay ? "closed" : "fallback";
@@ -175,6 +180,7 @@ export function vxlanVerdict(rule: VxlanRule, reach: Reach, evidence: Evidence):
   const mayFallBack = rule === "fallback" && !hasMet;
   const holdsBackWireguard =
     reach === "public" && rule !== "trial" && isFiltered && (mayFallBack || usesVxlan);
+  if (rule === "sealed") return { permission: "expiring", holdsBackWireguard };
   const isPrivate = reach === "unknown";
   // Without a relay, WireGuard has no other address of a node behind NAT.
   const isHopeless = !hasDevice || hasAnswered || (isPrivate && !hasRelay);

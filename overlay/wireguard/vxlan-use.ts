@@ -5,12 +5,12 @@
  * Always holds:
  * - Packets return from WireGuard to VXLAN only after VXLAN has answered, so both nodes must allow it.
  * - A rule that closes VXLAN loses no packet. Each node leaves VXLAN when WireGuard answers, and accepts VXLAN until the
- *   other node says through WireGuard that it has left too.
+ *   other node says through WireGuard that it has left too. Only an expiring permission ends without these answers.
  */
 import { wireguardLimits } from "./limits.ts";
 import type { Permission } from "./vxlan-rule.ts";
 
-const { silentRoundsMax, proofRounds, drainRounds, guessRounds } = wireguardLimits;
+const { silentRoundsMax, proofRounds, drainRounds, guessRounds, graceRounds } = wireguardLimits;
 
 export interface VxlanAnswers {
   readonly byVxlan: boolean;
@@ -35,6 +35,7 @@ export class VxlanUse {
   #roundsAvoided: number;
   /** The first answer is enough for a path that has never been lost. */
   #proofRounds = 1;
+  #roundsExpiring = 0;
 
   constructor(isAvoided: boolean, permission: Permission) {
     this.#permission = permission;
@@ -71,6 +72,11 @@ export class VxlanUse {
     return this.#roundsAvoided < drainRounds;
   }
 
+  /** True while the path is open only until its permission expires. */
+  get isExpiring(): boolean {
+    return this.#permission === "expiring" && this.isAccepted;
+  }
+
   get isUsedByPeer(): boolean {
     return this.#isUsedByPeer;
   }
@@ -97,7 +103,11 @@ export class VxlanUse {
     const wasAvoided = this.#isAvoided;
     if (this.#failures >= silentRoundsMax) this.#isAvoided = true;
     if (this.#answered >= this.#proofRounds && this.#permission === "allowed") this.#isAvoided = false;
-    if (isNarrow || (byHop && this.#permission === "forbidden")) this.#isAvoided = true;
+    this.#roundsExpiring = this.#permission === "expiring" ? this.#roundsExpiring + 1 : 0;
+    const isExpired = this.#roundsExpiring > graceRounds;
+    const isForbidden = this.#permission === "forbidden" || this.#permission === "expiring";
+    if (isNarrow || isExpired || (byHop && isForbidden)) this.#isAvoided = true;
+    if (isExpired) this.#isUsedByPeer = false;
     if (!wasAvoided) this.#proofRounds = proofRounds;
     this.#roundsAvoided = this.#isAvoided ? this.#roundsAvoided + 1 : 0;
   }

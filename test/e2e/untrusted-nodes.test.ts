@@ -66,7 +66,17 @@ beforeAll(async () => {
   // Later the barrier would wait for the route of `far` into the network `direct`.
   await cluster.settled();
   for (const host of [near, far])
-    cluster.fabric.ask(host, "cni", "install", "--network", "physics", "--bin-dir", host.binDir, "--conf-dir", host.confDir);
+    cluster.fabric.ask(
+      host,
+      "cni",
+      "install",
+      "--network",
+      "physics",
+      "--bin-dir",
+      host.binDir,
+      "--conf-dir",
+      host.confDir,
+    );
   for (const network of ["physics", "genomics", ...Object.keys(networks)])
     targets.push(await attach(h1, network));
   for (const host of [near, far]) jobs.set(host, await attach(host, "physics"));
@@ -199,7 +209,7 @@ test("it sends frames only into the layer-2 networks of its tenant", async () =>
   await talks((await attach(far, "physics-lan")).container, target("physics-lan"));
   const refused = () =>
     h1.run(["nft", "list chain inet heddle foreign_frame"]).match(/counter packets [1-9]/g)?.length;
-  const vnis = (host: Host) => host.run(["ip", "-d", "link"]).match(/(?<=vxlan id )\d+/g) ?? [];
+  const vnis = (host: Host): string[] => host.run(["ip", "-d", "link"]).match(/(?<=vxlan id )\d+/g) ?? [];
   const vni = vnis(h1).find((each) => !vnis(far).includes(each)) ?? expect.unreachable();
   const before = refused() ?? 0;
   const bytes = Number(vni).toString(16).padStart(6, "0").replace(/../g, "\\x$&");

@@ -8,7 +8,7 @@ import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
+import { type NodeRecord, type RegistryReads, readEncryption } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { enrollmentService, renewalService } from "../../control-service.ts";
 import { splitHostPort } from "../../grpc/address.ts";
@@ -145,7 +145,10 @@ export async function listenSecurely(
   };
 }
 
-function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: SecureListenerOptions): void {
+function serveEnrollment(
+  grpc: GrpcServer,
+  { trust, clusters, registry, store, log }: SecureListenerOptions,
+): void {
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
   const authorities = unary(async ({ since }: AuthoritiesRequest) => {
     const state = await trust.authorities.state();
@@ -153,6 +156,7 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
       certificates: [...trustedAuthorities(state)],
       successions: [...successionsSince(state.successions ?? [], since)],
       admitsEphemeral: true,
+      requiresEncryption: (await readEncryption(store)).isStrict,
     });
   }, failed);
   const claimOf = async (node: string, cluster: string, token: string) => {

@@ -27,6 +27,7 @@ import {
 } from "../../../registry/index.ts";
 import {
   follow,
+  levelKey,
   type PagedRead,
   RevisionWaiters,
   readAll,
@@ -51,6 +52,7 @@ const prefixes: readonly string[] = [
   encryptionKey,
   tenantsPrefix,
   routesKey,
+  levelKey,
 ];
 /** The entries that a change of policies writes. */
 const policyPrefixes = [ipamKeys.networks, networkPoliciesPrefix, clusterPoliciesPrefix, committedChangeKey];

@@ -36,10 +36,13 @@ import {
   type NodeRecord,
   nodesPrefix,
 } from "../../../registry/index.ts";
+import { levelKey, levels } from "../../../store/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
 import { untrustedNodes } from "./untrusted-nodes.ts";
 
 export interface FabricView {
+  /** The fabric has the level of this release: it is new, or its upgrade is finished. */
+  readonly isRaised: boolean;
   readonly networks: ReadonlyMap<string, NetworkRecord>;
   /** Pools of all networks. */
   readonly pools: readonly Cidr[];
@@ -57,6 +60,7 @@ export interface FabricView {
 }
 
 export const emptyFabricView: FabricView = {
+  isRaised: false,
   networks: new Map(),
   pools: [],
   prefixes: new Map(),
@@ -104,6 +108,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const nodes = new Map<string, NodeRecord>();
   const peers: BgpPeer[] = [];
   const tenants = new Map<string, TenantRecord>();
+  const isRaised = Number(items.get(levelKey)) >= levels.own;
   let damaged = 0;
   const hold = (node: string, network: string, cidr: Cidr) => {
     const nodePrefixes = prefixes.get(node);
@@ -111,6 +116,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     else prefixes.set(node, [{ network, cidr }]);
   };
   for (const [key, record] of items) {
+    if (key === levelKey) continue;
     if (typeof record !== "object" || record === null) damaged++;
     else if (key.startsWith("ipam/networks/"))
       networks.set((record as NetworkRecord).name, record as NetworkRecord);
@@ -130,6 +136,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const tenancy = new Tenancy(tenants, networks.values());
   const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
   return {
+    isRaised,
     networks,
     pools,
     prefixes,
@@ -137,7 +144,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     peers,
     tenants: tenancy.tenants,
     tenancy,
-    encryption: encryptionOf(items.get(encryptionKey)),
+    encryption: encryptionOf(items.get(encryptionKey), isRaised),
     damaged,
   };
 }

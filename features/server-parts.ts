@@ -48,6 +48,7 @@ import { announcementsPart, publicAddressesPart } from "./public-addresses/serve
 import { routesPart } from "./routes/server/part.ts";
 import { setsPart } from "./sets/part.ts";
 import { tenantsPart } from "./tenants/server/part.ts";
+import { tenantSitePart } from "./tenants/server/site-part.ts";
 import { upgradePart } from "./upgrade/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
@@ -86,6 +87,7 @@ export const serverParts: readonly ServerPart[] = [
   peersPart,
   routesPart,
   tenantsPart,
+  tenantSitePart,
   setsPart,
   consulMovePart,
   // Collects the hook `migrations` of the parts above.

@@ -78,6 +78,8 @@ export interface FabricNetwork {
   readonly routedClients?: "closed" | "auto";
   /** Its containers have the floor of nft/tenant-floor.ts. */
   readonly tenant?: string;
+  /** The parts of `siteRanges` that are open to this tenant's network. */
+  readonly allow?: readonly Cidr[];
   /** Outside ranges that its containers never reach. */
   readonly deny?: readonly Cidr[];
 }
@@ -198,6 +200,10 @@ export interface NodeDesired {
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
   readonly floor?: TenantFloor;
+  /** Outside ranges that are closed to tenants. Absent until the upgrade is finished. */
+  readonly siteRanges?: readonly Cidr[];
+  /** The ranges of the routes whose gateway this node is. They count as `siteRanges`. */
+  readonly exitRanges?: readonly Cidr[];
   readonly routedOpenings?: readonly RoutedOpening[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

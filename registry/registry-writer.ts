@@ -128,7 +128,8 @@ export class RegistryWriter implements RegistryWrites {
 
   /** Nodes that joined before the list was written are in the registry afterwards. Later ones join under the list. */
   async setRelayList(list: RelayList): Promise<void> {
-    await this.#seen(await this.#store.txn({ success: [writeRelayList(list)] }));
+    const write = writeRelayList(list, await this.#catalog.isRaised());
+    await this.#seen(await this.#store.txn({ success: [write] }));
     for (const { name } of this.#registry.nodes().filter(offersRelay))
       await this.#seen(await this.#catalog.applyRelayList(name));
   }

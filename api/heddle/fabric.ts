@@ -70,6 +70,9 @@ export const networkSpec = z
       .boolean()
       .exactOptional()
       .describe("Lets the containers of a tenant's network reach the metadata addresses of clouds."),
+    allow: ranges.describe(
+      "Private ranges outside of the fabric that the containers of a tenant's network may reach.",
+    ),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
     labels: z
       .record(labelText, labelText)
@@ -203,6 +206,8 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
             .exactOptional()
             .describe("`null` takes back `closed` or `firewall`."),
           deny: ranges.describe("Ranges to deny. Existing ones stay."),
+          allow: ranges.describe("Ranges to open to a tenant's network. Existing ones stay."),
+          removeAllow: ranges.describe("Open ranges to close again."),
           removeDeny: ranges.describe("Denied ranges to take back."),
           allowMetadata: networkSpec.shape.allowMetadata,
         })

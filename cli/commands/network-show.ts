@@ -57,6 +57,7 @@ export async function show(name: string, options: RemoteOptions): Promise<void> 
         ...(network.swarm ? [["in Swarm", "yes"] as const] : []),
         ["routed clients", routedClientsOf(network)],
         ["denied", showDenied(network)],
+        ...(network.allow ? [["allowed", network.allow.join(", ")] as const] : []),
         ["masquerade", network.masquerade ? "yes" : "no"],
         ["advertised", isAdvertised(network) ? "yes" : "no"],
         ["labels", showLabels(network.labels) ?? "none"],

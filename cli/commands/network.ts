@@ -32,6 +32,7 @@ interface PoolOptions {
 
 interface DenyOptions {
   readonly deny?: readonly string[];
+  readonly allow?: readonly string[];
   readonly allowMetadata?: boolean;
 }
 
@@ -62,6 +63,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
 }
 
 interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
+  readonly removeAllow?: readonly string[];
   readonly removeDeny?: readonly string[];
   readonly label?: readonly string[];
   readonly separate?: boolean;
@@ -82,6 +84,8 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const denial = {
     ...(deny && { deny }),
     ...(removeDeny && { removeDeny }),
+    ...(options.allow && { allow: options.allow }),
+    ...(options.removeAllow && { removeAllow: options.removeAllow }),
     ...(allowMetadata !== undefined && { allowMetadata }),
   };
   const hasDenial = Object.keys(denial).length > 0;
@@ -235,6 +239,7 @@ function specOf(
     swarm,
     routedClients,
     deny,
+    allow,
     allowMetadata,
     advertise,
     encrypt,
@@ -263,6 +268,7 @@ function specOf(
     ...(swarm && { swarm }),
     ...(routedClients && { routedClients }),
     ...(deny && { deny }),
+    ...(allow && { allow }),
     ...(allowMetadata && { allowMetadata }),
     ...(advertise && { advertise }),
     ...(Object.keys(labels).length > 0 && { labels }),

@@ -28,6 +28,7 @@ interface AddOptions extends RemoteOptions {
   readonly swarm?: boolean;
   readonly encrypt?: boolean;
   readonly deny?: readonly string[];
+  readonly allow?: readonly string[];
   readonly allowMetadata?: boolean;
   readonly quota?: readonly string[];
   readonly adopt?: boolean;
@@ -45,6 +46,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
       ...(swarm && { swarm }),
       ...(encrypt && { backend: "wireguard" }),
       ...(deny && { deny }),
+      ...(options.allow && { allow: options.allow }),
       ...(allowMetadata && { allowMetadata }),
     },
     quotas: Object.fromEntries(Object.entries(readQuotas(options.quota)).filter(([, max]) => max !== null)),

@@ -15,6 +15,7 @@ export const swarmHelp =
   "keep a network of the same name in Docker Swarm, for services, stacks and single containers";
 export const ipv6Help = "draw an IPv6 pool too, although --docker, --swarm or --pool is given";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
+export const allowHelp = "private ranges of the site that the containers of a tenant may reach";
 export const metadataHelp =
   "let the containers of a tenant reach the metadata addresses of clouds, which may hand out the host's credentials";
 
@@ -86,6 +87,7 @@ export function defineNetwork(program: Command): void {
     .option("--separate", separateHelp)
     .addOption(routedClients())
     .option("--deny <cidr...>", denyHelp)
+    .option("--allow <cidr...>", allowHelp)
     .option("--allow-metadata", metadataHelp)
     .option("--advertise", "announce the network's addresses to routers by BGP; see `heddle bgp peer`")
     .option(
@@ -122,6 +124,8 @@ export function defineNetwork(program: Command): void {
     .option("--no-separate", "let containers on those bridges count as their node again")
     .addOption(routedClients())
     .option("--deny <cidr...>", `${denyHelp}; open connections end`)
+    .option("--allow <cidr...>", allowHelp)
+    .option("--remove-allow <cidr...>", "allowed ranges to close again; open connections end")
     .option("--remove-deny <cidr...>", "denied ranges to take back")
     .option("--allow-metadata", metadataHelp)
     .option("--no-allow-metadata", "deny those addresses again")

@@ -80,7 +80,7 @@ export function defineNode(program: Command): void {
       "allow only these nodes, replacing the previous list; other nodes with --relay stop relaying",
     )
     .option("--none", "allow no node")
-    .option("--any", "allow every node that runs with --relay; the default")
+    .option("--any", "allow every node that runs with --relay; by default, only servers become relays")
     .action(async (options) => (await import("../commands/node-relays.ts")).relays(options));
   remote(
     define(

@@ -1,7 +1,7 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
-import { denyHelp, dockerHelp, ipv6Help, metadataHelp, swarmHelp } from "./network.ts";
+import { allowHelp, denyHelp, dockerHelp, ipv6Help, metadataHelp, swarmHelp } from "./network.ts";
 import { define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
@@ -36,6 +36,7 @@ export function defineTenant(program: Command): void {
     .option("--swarm", swarmHelp)
     .option("--encrypt", "encrypt the traffic of its network between nodes with WireGuard")
     .option("--deny <cidr...>", denyHelp)
+    .option("--allow <cidr...>", allowHelp)
     .option("--allow-metadata", metadataHelp)
     .option("--quota <name=value...>", quotaHelp)
     .option("--adopt", "hand existing keys, services and other entries with its prefix to the tenant")

@@ -1,12 +1,18 @@
 /** The server's part behind `heddle encryption`. The agents apply the setting in features/wireguard. */
-import { nodeReportsPart, registryPart, serverPart, storePart } from "../../daemon/server/index.ts";
+import {
+  levelPart,
+  nodeReportsPart,
+  registryPart,
+  serverPart,
+  storePart,
+} from "../../daemon/server/index.ts";
 import { readEncryption, writeEncryption } from "../../registry/index.ts";
 import type { EncryptionBackend } from "./routes.ts";
 
 export const encryptionPart = serverPart({
   name: "encryption",
-  needs: { storage: storePart, catalog: registryPart, reports: nodeReportsPart },
-  open(_context, { storage: { store }, catalog: { registry }, reports }) {
+  needs: { storage: storePart, catalog: registryPart, level: levelPart, reports: nodeReportsPart },
+  open(_context, { storage: { store }, catalog: { registry, writer }, level, reports }) {
     const backend: EncryptionBackend = {
       read: async () => ({ setting: (await readEncryption(store)).setting, earlierNodes: [] }),
       async write(desired) {
@@ -28,6 +34,16 @@ export const encryptionPart = serverPart({
             });
           },
           // The raised level alone applies it.
+          apply: async () => undefined,
+        },
+        {
+          async plan() {
+            const hasRelay = registry.nodes().some(({ fabric }) => fabric?.wireguard?.isRelay);
+            if (level.isRaised || !hasRelay || (await writer.relayList())) return [];
+            return [
+              "Let only servers become relays. The current relays stay; `heddle node relays --only` names others.",
+            ];
+          },
           apply: async () => undefined,
         },
       ],

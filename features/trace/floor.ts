@@ -1,5 +1,5 @@
 /** Names the refusals of denied ranges, and of the floor of tenants. The sending node decides, by the rules that it has applied. */
-import { familyOf, type Ip } from "../../base/addr/index.ts";
+import { familyOf, hostCidr, type Ip } from "../../base/addr/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
@@ -29,6 +29,11 @@ export function byFloor({ applied, view, kernel }: FloorSources): AsyncPolicyJud
     const refusal = (await loadFloorRefusal())(own, opening, { ...state, hostAddresses });
     // The isolation of networks names the refusal between two tenants.
     if (!refusal || refusal.kind === "tenant") return undefined;
+    if (refusal.kind === "tenant-site")
+      return {
+        rule: `tenant ${own.tenant} reaches no range of the site that the operator has not opened`,
+        fix: `the operator can open it with \`heddle network update ${shellWord(own.name)} --allow ${hostCidr(to.ip)}\``,
+      };
     if (refusal.kind !== "denied")
       return {
         rule: `on the fabric's machines, tenant ${own.tenant} reaches only DNS, the HTTPS API and its own published ports`,

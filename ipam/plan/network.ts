@@ -28,6 +28,7 @@ import {
 import { FabricError } from "../../base/errors/index.ts";
 import { firstGeneration, tenantLabel, tenantOfNetwork } from "../../base/tenancy/index.ts";
 import type { Labels } from "../../policy/index.ts";
+import { type AllowanceChanges, type AllowanceFields, changeAllowance } from "./allowed-ranges.ts";
 import { changeDenial, type DenialChanges, type DenialFields } from "./denied-ranges.ts";
 import { changeLabels, type LabelChanges } from "./network-labels.ts";
 import { type RoutedClientFields, type RoutedClients, withRoutedClients } from "./routed-clients.ts";
@@ -49,7 +50,7 @@ export interface PoolRecord {
 }
 
 /** Stored at `ipam/networks/<name>`. */
-export interface NetworkRecord extends RoutedClientFields, DenialFields {
+export interface NetworkRecord extends RoutedClientFields, DenialFields, AllowanceFields {
   readonly name: string;
   readonly pools: readonly PoolRecord[];
   /** How its nodes reach each other. Overlay defines the names, so the address plan stores any. */
@@ -80,7 +81,7 @@ export interface SuspendedNetwork extends NetworkRecord {
 }
 
 /** The operator's definition of a network. Its text is parsed here, at the edge. */
-export interface NetworkSpec extends Omit<DenialChanges, "removeDeny"> {
+export interface NetworkSpec extends Omit<DenialChanges, "removeDeny">, Pick<AllowanceChanges, "allow"> {
   readonly name: string;
   readonly pools: readonly {
     readonly cidr: string;
@@ -132,7 +133,7 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
 ).map(([cidr, meaning]) => [parseCidr(cidr), meaning] as const);
 
 /** A change of a network. */
-export interface NetworkChanges extends DenialChanges {
+export interface NetworkChanges extends DenialChanges, AllowanceChanges {
   readonly labels?: LabelChanges;
   readonly separate?: boolean;
   readonly docker?: boolean;
@@ -175,6 +176,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     ...(spec.routedClients && spec.routedClients !== "auto" && { routedClients: spec.routedClients }),
     ...changeDenial({ labels: spec.labels ?? {} }, spec, fail),
     ...(spec.advertise && { advertise: spec.advertise }),
+    ...changeAllowance([], spec, tenant, fail),
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     generation: firstGeneration,
     createdAtMs,
@@ -205,6 +207,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     separate: wasSeparate,
     docker: wasInDocker,
     swarm: wasInSwarm,
+    allow,
     deny: _,
     allowMetadata: __,
     ...kept
@@ -232,6 +235,7 @@ export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): 
     ...(docker && { docker }),
     ...(swarm && { swarm }),
     ...changeDenial(network, changes, fail),
+    ...changeAllowance(allow, changes, tenant, fail),
     ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }),
   };
 }

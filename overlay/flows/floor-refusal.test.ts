@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { parseCidr, parseIp, privateRanges } from "../../base/addr/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { floorRefusal } from "./floor-refusal.ts";
 
@@ -29,6 +29,18 @@ const facts = {
     remotePorts: [],
   },
 };
+
+test.each<[string, number, string | undefined]>([
+  ["192.168.1.9", 80, "tenant-site"],
+  ["192.168.1.9", 53, undefined],
+  ["192.168.5.9", 80, undefined],
+  ["10.4.0.1", 80, undefined],
+  ["203.0.113.9", 80, undefined],
+])("floorRefusal() judges a tenant's connection to %s:%d at a site", (to, port, kind) => {
+  const from = network("10.1.0.0/16", { tenant: "a", allow: [parseCidr("192.168.5.0/24")] });
+  const opening = { protocol: "tcp", destination: parseIp(to), port } as const;
+  expect(floorRefusal(from, opening, { ...facts, siteRanges: privateRanges })?.kind).toBe(kind);
+});
 
 test.each<[string, string, number, string | undefined, string | undefined]>([
   ["its own network within a denied range", "10.1.0.2", 80, undefined, undefined],

@@ -4,6 +4,7 @@ import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
 import { neverDenied } from "../nft/denied.ts";
+import { resolverPort } from "../nft/site-ranges.ts";
 import type { FloorInput } from "../nft/tenant-floor.ts";
 import { isWithin } from "./stale-flow.ts";
 
@@ -18,7 +19,8 @@ interface Connection {
 export type FloorFacts = FloorInput & { readonly hostAddresses: ReadonlySet<Ip> };
 
 export type FloorRefusal =
-  { readonly kind: "denied"; readonly range: Cidr } | { readonly kind: "tenant" | "tenant-node" };
+  | { readonly kind: "denied"; readonly range: Cidr }
+  | { readonly kind: "tenant" | "tenant-node" | "tenant-site" };
 
 export const dnsPorts = [53, 853];
 
@@ -46,7 +48,13 @@ export function floorRefusal(
   if (isPublished && !isWithin(publicRanges, dialled)) return closed;
   if (to?.tenant !== undefined) return { kind: "tenant" };
   if (floor?.apis.some(isApi)) return undefined;
-  return floor?.machines.includes(destination) || isWithin(publicRanges, destination) ? closed : undefined;
+  if (floor?.machines.includes(destination) || isWithin(publicRanges, destination)) return closed;
+  const isOfSite =
+    !to && isWithin(facts.siteRanges ?? [], destination) && !isWithin(serviceRanges, destination);
+  const isQuery = port === resolverPort && (protocol === "udp" || protocol === "tcp");
+  return isOfSite && !isQuery && !isWithin(from.allow ?? [], destination)
+    ? { kind: "tenant-site" }
+    : undefined;
 }
 
 export function networkOf(networks: readonly FabricNetwork[], ip: Ip): FabricNetwork | undefined {

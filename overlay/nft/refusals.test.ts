@@ -18,7 +18,7 @@ test("the counts and samples of a table are no damage, but a verdict among them 
 });
 
 test("each fixed cause has a mark of its own, which stays the same between releases", () => {
-  expect(fixedRefusals().size).toBe(sourceTable.length + 22);
+  expect(fixedRefusals().size).toBe(sourceTable.length + 23);
   expect(refusalMark("isolated")).toBe(1_475_778_491);
 });
 

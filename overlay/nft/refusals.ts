@@ -42,6 +42,7 @@ const reasons = {
   denied: "the client's network denies the destination",
   tenant: "a tenant reaches no other network of a tenant",
   "tenant-node": "on a node, a tenant reaches only DNS, the HTTPS API and its own published ports",
+  "tenant-site": "a tenant reaches no range of the site that the operator has not opened",
   machine: "a tenant's machine reaches only the tenant's networks, shared ones and published ports",
   "machine-source": "a tenant's machine sends only from its own addresses",
   revoked: "the sender's node is revoked",

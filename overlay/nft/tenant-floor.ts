@@ -14,6 +14,7 @@ import { familyOf, hostCidr } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostPrefix } from "../entry/ownership.ts";
 import { refuse } from "./refusals.ts";
+import { type SiteInput, siteRules } from "./site-ranges.ts";
 import {
   addressSet,
   branch,
@@ -32,7 +33,8 @@ import {
   rule,
 } from "./syntax.ts";
 
-export type FloorInput = Pick<NodeDesired, "networks" | "serviceRanges" | "publicRanges" | "floor">;
+export type FloorInput = Pick<NodeDesired, "networks" | "serviceRanges" | "publicRanges" | "floor"> &
+  SiteInput;
 
 /** Hook priority by name in nft(8): dstnat. */
 const dstnatPriority = -100;
@@ -73,6 +75,7 @@ export function floorForwardRules(name: string, input: FloorInput): NftObject[] 
       rule(target, to("tenants"), ...refuse("tenant")),
       rule(target, match("==", endpoint, `@machine_apis${family}`), pass),
       rule(target, to("machines"), ...refuse("tenant-node")),
+      ...siteRules(target, family, input),
     ]);
   });
 }

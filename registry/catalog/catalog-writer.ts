@@ -12,6 +12,11 @@ import {
   type Change,
   type Compare,
   inParts,
+  levelIn,
+  levelKey,
+  levels,
+  parseRecord,
+  readAll,
   readKeys,
   type Store,
   type StoreItem,
@@ -19,12 +24,20 @@ import {
   type Write,
 } from "../../store/index.ts";
 import { decodeNode, encodeNode } from "../codec.ts";
-import { liveKey, nodeChecksPrefix, nodeCoordinatesPrefix, nodeKey, nodeServicesPrefix } from "../keys.ts";
+import {
+  liveKey,
+  nodeChecksPrefix,
+  nodeCoordinatesPrefix,
+  nodeKey,
+  nodeServicesPrefix,
+  serversPrefix,
+} from "../keys.ts";
 import type { NodeRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
 import { KeyClaims } from "../wireguard/key-claims.ts";
 import {
+  defaultRelayList,
   offersRelay,
   type RelayList,
   readRelayList,
@@ -100,7 +113,25 @@ export class CatalogWriter {
   }
 
   async relayList(): Promise<RelayList> {
-    return readRelayList(await this.#get(relayListKey));
+    return this.#relayListOf(await this.#get(relayListKey), this.#registry.nodes());
+  }
+
+  /** Returns true if the fabric is new, or its upgrade is finished. */
+  async isRaised(): Promise<boolean> {
+    return levelIn((await this.#get(levelKey))?.value) >= levels.own;
+  }
+
+  /** Reads the servers from the store, because the node of a new server joins right after that server has listed itself. */
+  async #relayListOf(
+    item: StoreItem | undefined,
+    nodes: readonly (NodeRecord | undefined)[],
+  ): Promise<RelayList> {
+    if (item || !(await this.isRaised())) return readRelayList(item);
+    const { items } = await readAll(this.#store, [serversPrefix]);
+    return defaultRelayList(
+      items.map((server) => parseRecord<{ name: string }>(server).name),
+      nodes,
+    );
   }
 
   async removeNode(node: string): Promise<WriteResult> {
@@ -183,7 +214,7 @@ export class CatalogWriter {
       if (offersRelay(node)) {
         const list = await this.#get(relayListKey);
         compare.push({ key: relayListKey, modRevision: list?.modRevision ?? 0 });
-        node = withRelayRole(node, readRelayList(list));
+        node = withRelayRole(node, await this.#relayListOf(list, [stored]));
       }
       const value = encodeNode(node);
       if (item && Buffer.compare(item.value, value) === 0) return { writes: [] };

@@ -1,5 +1,8 @@
 /**
- * The nodes that may be relays. Without a stored list, every node may that is neither ephemeral nor a tenant's. Pure.
+ * The nodes that may be relays. An ephemeral node and a tenant's machine never may. Pure.
+ *
+ * Without a stored list, only the node of a server becomes a relay, and a relay stays one. Until the upgrade is finished, every
+ * node may instead, as in release 0.10.0.
  *
  * Agents of all releases take the role from the node's record, so servers apply the list when they write that record.
  */
@@ -14,11 +17,20 @@ export const relayListKey = "trust/relays";
 export type RelayList = readonly string[] | undefined;
 
 export function readRelayList(item: StoreItem | undefined): RelayList {
-  return item && parseRecord<{ nodes: string[] }>(item).nodes;
+  return item && parseRecord<{ nodes?: string[] }>(item).nodes;
 }
 
-export function writeRelayList(list: RelayList): Write {
-  if (!list) return { op: "delete", key: relayListKey };
+/** Returns the list that holds without a stored one. */
+export function defaultRelayList(
+  servers: readonly string[],
+  nodes: readonly (NodeRecord | undefined)[],
+): readonly string[] {
+  const relays = nodes.flatMap((node) => (node?.fabric?.wireguard?.isRelay ? node.name : []));
+  return [...new Set([...servers, ...relays].map(canonicalNodeName))].sort();
+}
+
+export function writeRelayList(list: RelayList, isRaised: boolean): Write {
+  if (!list) return isRaised ? putRecord(relayListKey, {}) : { op: "delete", key: relayListKey };
   const nodes = [...new Set(list.map(canonicalNodeName))].sort();
   return putRecord(relayListKey, { nodes });
 }

@@ -2,9 +2,9 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
 import { systemClock as clock } from "../../base/clock/index.ts";
-import { MemoryStore } from "../../store/index.ts";
+import { levelItem, levels, MemoryStore, putRecord } from "../../store/index.ts";
 import { encodeNode } from "../codec.ts";
-import { nodeKey } from "../keys.ts";
+import { nodeKey, serverKey } from "../keys.ts";
 import type { NodeRecord } from "../model.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";
@@ -91,6 +91,16 @@ describe("the list of relays", () => {
     expect(await relays()).toEqual([]);
     await first.setRelayList(undefined);
     expect(await relays()).toEqual(["a", "b", "d", "e"]);
+  });
+
+  test("admits only servers and current relays after the upgrade, until the operator decides", async () => {
+    const { store, first, second, relays } = await start(relay("earlier"));
+    const server = putRecord(serverKey("1"), { id: "1", name: "s1" });
+    await store.txn({ success: [{ op: "put", ...levelItem(levels.own) }, server] });
+    for (const name of ["earlier", "s1", "worker"]) await second.upsertNode(relay(name));
+    expect(await relays()).toEqual(["earlier", "s1"]);
+    await first.setRelayList(undefined);
+    expect(await relays()).toEqual(["earlier", "s1", "worker"]);
   });
 
   test("applies to a node that joins while it is written", async () => {

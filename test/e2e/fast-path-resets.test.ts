@@ -283,6 +283,7 @@ test("conntrack follows the peers of connections that have moved to WireGuard", 
         { timeout: waitMs, interval: 1000 },
       )
       .toMatchObject([[{ way }], [{ way }]]);
+  cluster.fabric.ask(cluster.hosts[0] as Host, "node", "relays", "--any");
   for (const host of cluster.hosts) {
     await cluster.fabric.agent(host).killHard();
     await cluster.fabric.startAgent(host, ...flags, "--wireguard-go", "--relay");

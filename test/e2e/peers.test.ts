@@ -287,7 +287,7 @@ test("a real decoder reads the QR code, and its file connects", async () => {
   expect(fabric.peer("rm", "phone").status).toBe(0);
 });
 
-test("a peer with its own key expires, and works again with the same file after an extension", async () => {
+test("a peer with its own key expires, also without an agent, and works again with the same file after an extension", async () => {
   const { privateKey, publicKey } = newKeyPair();
   const { stdout } = fabric.peer(
     "add",
@@ -301,8 +301,12 @@ test("a peer with its own key expires, and works again with the same file after 
   );
   const temp = fabric.connect(stdout.replace("YOUR_PRIVATE_KEY", privateKey));
   await reaches(temp.place, [far.ipv4]);
-  fabric.peer("update", "temp", "--expires", "2s");
+  fabric.peer("update", "temp", "--expires", "5s");
+  await fabric.cluster.fabric.agent(gateway).killHard();
   await waitFor("the end", async () => (await reached(temp.place, [far.ipv4])).length === 0);
+  await fabric.cluster.startAgent(gateway);
+  await expect.poll(() => componentOf(gateway, "peers")?.summary).toContain("1 expired");
+  await fabric.cluster.connected([gateway]);
   expect(shown("temp")?.state).toBe("expired");
   expect(componentOf(gateway, "peers")).toMatchObject({
     state: "ok",

@@ -2,14 +2,11 @@
  * The receiver's checks of a tenant's machines and of revoked nodes, with the fast path. `near` and `lost` share a link with the
  * operator's node h1, and `far` is behind a router. `near` and `far` belong to the tenant physics. The tests build on each other.
  */
-import { randomUUID } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
-import { Fabric } from "../lab/fabric.ts";
 import { fastPathAttached } from "../lab/fast-path.ts";
+import { GuardedFabric } from "../lab/guarded-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { startAgent } from "../lab/start.ts";
 import { addressesOf, TestCluster } from "../lab/test-cluster.ts";
@@ -38,19 +35,9 @@ let h1: Host, lost: Host, near: Host, far: Host;
 const targets: Workload[] = [];
 const jobs = new Map<Host, Workload>();
 
-/** Tenants need ACLs. */
-class GuardedFabric extends Fabric {
-  override start(...[hosts, , optionsOf]: Parameters<Fabric["start"]>): Promise<void> {
-    const file = join(this.serverHost.dataDir, "admin.token");
-    writeFileSync(file, this.adminToken ?? "");
-    for (const host of hosts) host.token = this.adminToken;
-    return super.start(hosts, ["--acl", "deny", "--acl-initial-token-file", file], optionsOf);
-  }
-}
-
 beforeAll(async () => {
   const spec = { hosts: { h1: 1, lost: 1 }, agent: () => agentOptions };
-  cluster = await TestCluster.openWith(spec, (first) => new GuardedFabric(first, randomUUID()));
+  cluster = await TestCluster.openWith(spec, (first) => new GuardedFabric(first));
   [h1, lost] = cluster.hosts as [Host, Host];
   const pools = (number: number) => ["--pool", `10.${100 + number}.0.0/16`, `fd10:${number}::/64`];
   for (const [i, tenant] of ["physics", "genomics"].entries()) ask("tenant", "add", tenant, ...pools(i));
@@ -116,7 +103,8 @@ async function arrivals(
     `table inet seen { chain in { type filter hook input priority 0; ${matches} counter; }; }`,
   ]);
   await action();
-  const listed = container.run(["nft", "list table inet seen; delete table inet seen"]);
+  const listed = container.run(["nft", "list table inet seen"]);
+  container.run(["nft", "delete table inet seen"]);
   return Number(/packets (\d+)/.exec(listed)?.[1]);
 }
 
@@ -207,6 +195,7 @@ test("it sends only from its own addresses, also while the fast path serves it",
 
 test("it sends frames only into the layer-2 networks of its tenant", async () => {
   await talks((await attach(far, "physics-lan")).container, target("physics-lan"));
+  await talks((await attach(lost, "bridge")).container, target("bridge"));
   const refused = () =>
     h1.run(["nft", "list chain inet heddle foreign_frame"]).match(/counter packets [1-9]/g)?.length;
   const vnis = (host: Host): string[] => host.run(["ip", "-d", "link"]).match(/(?<=vxlan id )\d+/g) ?? [];

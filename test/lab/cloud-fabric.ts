@@ -59,6 +59,7 @@ export class CloudFabric {
     const { a1 } = this.hosts;
     await startServer(a1, { grpc: `${a1.address}:${openPorts.tcp}`, options: ["--http", "127.0.0.1:8510"] });
     this.#token = JSON.parse(a1.run(a1.heddle("token", "create", "--uses", "100", "--json"))).token;
+    a1.run(a1.heddle("node", "relays", "--any"));
     for (const [name, options] of Object.entries(networks))
       a1.run(a1.heddle("network", "create", name, ...options, "--policy", "open"));
     await Promise.all(

@@ -99,7 +99,12 @@ export class RoutedSite {
       "--no-docker",
       ...(name === relay ? ["--relay"] : []),
     ];
-    return new RoutedSite(await TestCluster.open({ hosts, agent }));
+    const cluster = await TestCluster.open({ hosts, agent });
+    if (relay) {
+      cluster.fabric.ask(cluster.host("near"), "node", "relays", "--only", relay);
+      await cluster.settled();
+    }
+    return new RoutedSite(cluster);
   }
 
   private constructor(cluster: TestCluster) {

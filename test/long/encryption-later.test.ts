@@ -1,10 +1,12 @@
 /**
  * Three hosts with public addresses on their interfaces and without `--public-address`, in a fabric whose store has no
- * setting for encryption. The tests build on each other.
+ * setting for encryption, and whose upgrade is not finished. The tests build on each other.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { encryptionKey } from "../../registry/index.ts";
+import { levelKey } from "../../store/index.ts";
 import { wireguardLinkOf } from "../lab/cloud-fabric.ts";
+import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
 import { Fabric } from "../lab/fabric.ts";
@@ -22,7 +24,7 @@ import {
   talk,
 } from "../lab/site-traffic.ts";
 import { changeRecord } from "../lab/stored-records.ts";
-import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const lab = new DistantLab({ roundTripMs: 40 });
 let cluster: TestCluster;
@@ -32,7 +34,7 @@ let m1: Member, m2: Member, m3: Member;
 class UndecidedFabric extends Fabric {
   override async start(...args: Parameters<Fabric["start"]>): Promise<void> {
     await (await this.startServer()).stop();
-    await changeRecord(this.serverHost, encryptionKey, () => undefined);
+    for (const key of [encryptionKey, levelKey]) await changeRecord(this.serverHost, key, () => undefined);
     await super.start(...args);
   }
 }
@@ -64,7 +66,10 @@ describe("an unencrypted fabric on public addresses", { timeout: 4 * settleMs },
     const stop = await keepPinging(m1, m2);
     await statusSays(h1, "encryption", "encryption is not set");
     await statusSays(h2, "encryption", "run `heddle encryption on`");
-    const problems = () => JSON.parse(h1.tryRun(h1.heddle("status", "--fabric", "--json")).stdout).problems;
+    const problems = () =>
+      JSON.parse(h1.tryRun(h1.heddle("status", "--fabric", "--json")).stdout).problems.filter(
+        ({ code }: { code: string }) => code !== "upgrade-unfinished",
+      );
     await expect
       .poll(problems, { interval: 1000 })
       .toMatchObject([{ code: "path-unencrypted", summary: expect.stringContaining("nodes h1, h2") }]);
@@ -114,5 +119,43 @@ describe("an unencrypted fabric on public addresses", { timeout: 4 * settleMs },
     expect(seen().all).toBe(0);
     open();
     await talk(m2, m3);
+  });
+
+  test("has neither a fallback nor a plain common link after the finish, which names both", async () => {
+    const h4 = lab.addHost("h4", sites.hosting);
+    const opens = [h2, h3].map((host) => blockWireguard(lab, host, h4));
+    await startWithWireguard(h4);
+    await cluster.connected([h4]);
+    cluster.fabric.ask(
+      h4,
+      "cni",
+      "install",
+      "--network",
+      "demo",
+      "--bin-dir",
+      h4.binDir,
+      "--conf-dir",
+      h4.confDir,
+    );
+    const container = cluster.container(h4);
+    const runtime = new CniRuntime({ binDirs: [h4.binDir], conf: h4.confDir, enter: h4.enter });
+    const result = await runtime.add(container.attachment);
+    const m4 = { host: h4, container, result, ipv4: ipv4Of(result) };
+    for (const other of [m1, m2]) await talk(m4, other);
+    await expect
+      .poll(() => h1.run(h1.heddle("upgrade", "finish", "--dry-run")), { interval: 1000 })
+      .toMatch(/addresses: h1–h4, h2–h4.*heddle encryption off/);
+
+    const stop = await keepPinging(m4, m1);
+    cluster.fabric.ask(h1, "upgrade", "finish", "--yes");
+    await pathBecomes(h1, h4, "wireguard");
+    expect(await stop()).toEqual([]);
+    for (const host of [...cluster.hosts, h4]) await isEncrypted(host);
+    await statusSays(h2, "paths", `UDP port 51873 of h4 (${h4.address})`);
+    const seen = countVxlan(lab);
+    expect(await answers(m4, m2.ipv4)).toBe(false);
+    expect(seen().all).toBe(0);
+    for (const open of opens) open();
+    await talk(m4, m2);
   });
 });

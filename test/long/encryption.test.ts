@@ -54,7 +54,7 @@ beforeAll(async () => {
     if (host.name === "o2" && host.address !== "10.20.0.11") moveToSecondSubnet(host);
     return optionsOf(host);
   };
-  cluster = await TestCluster.open({ lab, hosts, agent });
+  cluster = await TestCluster.open({ lab, hosts, agent, server: ["--node", "h1"] });
   [h1, p1, c1, c2, t1, o1, o2] = cluster.hosts as [Host, Host, Host, Host, Host, Host, Host];
   for (const host of cluster.hosts) members.set(host, await cluster.attach(host, `app=${host.name}`));
 }, 3 * settleMs);
@@ -149,7 +149,7 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     expect(abuse(lab, cluster.hosts)).toEqual([]);
   });
 
-  test("names a layer-2 network between public addresses until it is removed", async () => {
+  test("carries a layer-2 network between public addresses only while encryption is off", async () => {
     cluster.fabric.ask(h1, "network", "create", "lan", "--pool", "10.92.0.0/16", "--backend", "bridge");
     const attach = async (host: Host) => {
       const [installed] = cluster.cni(host).list.plugins;
@@ -158,14 +158,15 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
       const result = await runtime.add(container.attachment);
       return { host, container, result, ipv4: addressesOf(result)[0] ?? "", runtime };
     };
+    const seen = countVxlan(lab);
     const a = await attach(h1);
     const b = await attach(p1);
+    await statusSays(h1, "overlay", "accept plain text with `heddle encryption off`");
+    expect(await answers(a, b.ipv4)).toBe(false);
+    expect(seen().all).toBe(0);
+    cluster.fabric.ask(h1, "encryption", "off");
     await talk(a, b);
-    await statusSays(
-      h1,
-      "encryption",
-      "with p1 is readable between public addresses, because the backend of network lan",
-    );
+    cluster.fabric.ask(h1, "encryption", "on");
     for (const { runtime, container } of [a, b]) await runtime.del(container.attachment);
     cluster.fabric.ask(h1, "network", "rm", "lan", "--force");
     await waitFor("the status", () => cluster.fabric.component(h1, "encryption")?.state === "ok");

@@ -96,7 +96,12 @@ export class StorySite {
 
   /** Performs the steps of a text of the manual, and returns their output. */
   async follow(text: string, host = "host1"): Promise<string> {
-    const steps = stepsOf(`\`\`\`sh\n# on ${host}\n\`\`\`\n${text}`);
+    // The machines have public addresses, so they need WireGuard from the start.
+    const adapted = text.replaceAll(
+      /^heddle (?:init|join)\b(?!.*--wireguard-go)[^#\n]*?(?= *(?:#|$))/gm,
+      "$& --wireguard-go",
+    );
+    const steps = stepsOf(`\`\`\`sh\n# on ${host}\n\`\`\`\n${adapted}`);
     if (steps.length === 0) throw new Error(`this text has no commands:\n${text}`);
     let output = "";
     for (const step of steps) output += await this.machines.perform(step);

@@ -3,7 +3,7 @@
  * parsed once per change. An invalid record is skipped and counted, so that one damaged record never stops a node's
  * routes.
  */
-import { type Cidr, hostCidr, type Ip } from "../../../base/addr/index.ts";
+import { type Cidr, hostCidr, type Ip, privateRanges } from "../../../base/addr/index.ts";
 import {
   readTenant,
   Tenancy,
@@ -190,7 +190,7 @@ export function desiredOf(
       ...(separate && { separate }),
       // A routed client may be a tenant of a linked datacenter.
       ...(closes && { routedClients: tenant === undefined ? setting : "closed" }),
-      ...(tenant !== undefined && { tenant }),
+      ...(tenant !== undefined && { tenant, ...(network.allow && { allow: network.allow }) }),
       ...(deny.length > 0 && { deny }),
     };
   });
@@ -211,6 +211,7 @@ export function desiredOf(
     remotes,
     endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
+    ...(view.isRaised && { siteRanges: privateRanges }),
     ...untrustedNodes(view, self.name),
   };
 }

@@ -50,7 +50,7 @@ export function readServed(items: ReadonlyMap<string, unknown> = new Map()): Ser
 export interface GatewayOptions {
   readonly clock: Clock;
   readonly port: number;
-  readonly router: Pick<PeerRouter, "endpoint" | "repair" | "filter" | "keepOnly" | "remove">;
+  readonly router: Pick<PeerRouter, "expire" | "endpoint" | "repair" | "filter" | "keepOnly" | "remove">;
   readonly endpoints: PeerEndpoints;
   /** Returns undefined while the node's peers are unknown. */
   readonly served: () => Served | undefined;
@@ -255,6 +255,7 @@ export class PeerGateway {
       await device.change({ peers: removed.map((publicKey) => ({ publicKey, isRemoved: true })) });
     for (const publicKey of removed) this.#onDevice.delete(publicKey);
     await router.filter(this.#options.reach());
+    await router.expire(active.map((peer) => ({ addresses: addressesOf(peer), atMs: expiryMs(peer.spec) })));
     const link = router.endpoint(active.flatMap(addressesOf));
     await Promise.all(
       added.map((peer) => admit({ ...link, containerId: peer.id, addresses: addressesOf(peer) })),

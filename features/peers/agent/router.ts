@@ -35,6 +35,7 @@ import {
   wireguardPeersLink,
 } from "../../../overlay/index.ts";
 import { peerMtu as mtu } from "../peer-file.ts";
+import { type Expiry, expiryFilter } from "./expiry-filter.ts";
 import { removeRouter, routerPath, tunnelPrefix } from "./remove-router.ts";
 import { type Reach, routerFilter } from "./router-filter.ts";
 
@@ -68,6 +69,7 @@ export class PeerRouter {
   /** It differs per node, because `wireguard-go` has one socket directory for all namespaces of a machine. */
   readonly #tunnel: string;
   #inside: Kernel | undefined;
+  #expiries: { readonly filter: string; readonly changes: number | undefined } | undefined;
   #loaded: { readonly filter: string; readonly changes: number | undefined } | undefined;
 
   constructor(options: RouterOptions) {
@@ -108,6 +110,16 @@ export class PeerRouter {
     this.#loaded = { filter, changes: changes() };
   }
 
+  /** Hands the expiries of the peers to the kernel, unless it has them. Call `repair` first. */
+  async expire(peers: readonly Expiry[]): Promise<void> {
+    const inside = this.#inside;
+    const filter = expiryFilter(peers);
+    const changes = () => inside?.countForeignNftChanges?.();
+    if (this.#expiries?.filter === filter && this.#expiries.changes === changes()) return;
+    await inside?.nftApply(filter);
+    this.#expiries = { filter, changes: changes() };
+  }
+
   /** Removes all other peers from the device, if there is one. It needs nothing else to work. */
   async keepOnly(publicKeys: ReadonlySet<string>): Promise<void> {
     const link = await this.#inside?.link(this.#tunnel);
@@ -127,6 +139,7 @@ export class PeerRouter {
     this.#inside?.close();
     this.#inside = undefined;
     this.#loaded = undefined;
+    this.#expiries = undefined;
   }
 
   async #reopen(): Promise<Kernel> {

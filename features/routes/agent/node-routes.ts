@@ -60,6 +60,7 @@ import {
   type Routing,
 } from "./routing.ts";
 import { isStaleFlow } from "./stale-flows.ts";
+import { withRoutedRanges } from "./tenant-ranges.ts";
 import { uncapturedRanges } from "./uncaptured.ts";
 
 interface Sources extends Pick<AgentContext, "kernel" | "clock" | "log"> {
@@ -178,7 +179,8 @@ export class NodeRoutes {
     this.#isMember = isMember;
     if (this.#follow()) this.#hostReader.request();
     this.#plan();
-    return this.#desired ? { ...state, extension: this.#desired } : state;
+    if (!this.#desired) return state;
+    return { ...withRoutedRanges(state, this.#routing?.routes ?? []), extension: this.#desired };
   }
 
   applied({ extension }: NodeDesired, isRulesetReplaced: boolean): void {

@@ -32,6 +32,7 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
     "swarm",
     "routedClients",
     "deny",
+    "allow",
     "allowMetadata",
   ];
   const fixedPart = (spec: Network) =>
@@ -88,6 +89,8 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
         routedClients,
         deny: spec.deny ?? [],
         removeDeny: (before.deny ?? []).filter((range) => !spec.deny?.includes(range)),
+        allow: spec.allow ?? [],
+        removeAllow: (before.allow ?? []).filter((range) => !spec.allow?.includes(range)),
         allowMetadata: spec.allowMetadata ?? false,
       });
     },

@@ -83,6 +83,7 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   if (network.routedClients) options.push("--routed-clients", network.routedClients);
   if (network.deny) options.push("--deny", ...network.deny);
   if (network.allowMetadata) options.push("--allow-metadata");
+  if (network.allow) options.push("--allow", ...network.allow);
   if (!masquerade) options.push("--no-masquerade");
   if (advertise) options.push("--advertise");
   if (mtu !== undefined) options.push("--mtu", `${mtu}`);

@@ -29,6 +29,8 @@ function benchPath(isRelayed: boolean): BenchPath {
 async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Promise<Ends> {
   const cluster = await TestCluster.open({
     hosts: { ...(isRelayed && { hub: 1 }), h1: 1, h2: 1 },
+    // The node of a server may be a relay.
+    server: ["--node", "hub"],
     agent: ({ name }) => ["--wireguard-go", ...(name === "hub" ? ["--relay"] : [])],
   });
   cleanup.defer(async () => {

@@ -113,6 +113,8 @@ export function machineSourceRules(name: string, { tenantMachines = [] }: Machin
   return [
     plainChain(foreignSourceChain),
     ...probes.map((each) => rule(foreignSourceChain, ...each, pass)),
+    // The kernel answers a probe this way while no agent listens. `machines_input` refuses an error that belongs to no flow.
+    rule(foreignSourceChain, match("==", field("icmp", "type"), "destination-unreachable"), toNode, pass),
     rule(foreignSourceChain, ...refuse("machine-source")),
     ...byMac.flatMap(([mac, machines]) => {
       const target = nameOf("machine", mac);

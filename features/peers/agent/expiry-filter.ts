@@ -1,10 +1,11 @@
 /**
- * The table that ends the traffic of a peer at its expiry, also while no agent runs, as text for nft(8). Pure.
+ * The chain that ends the traffic of a peer at its expiry, also while no agent runs, as text for nft(8). Pure.
  *
- * It is apart from router-filter.ts, because replacing that table can lose a packet. Replacing this one cannot.
- * Cost: two look-ups per packet while a peer has an expiry.
+ * It changes in place, because replacing the table of router-filter.ts can lose a packet.
+ * Cost: one comparison per packet. Only after an expiry that no agent has seen, two more per address that expires.
  */
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
+import { routerTable } from "./router-filter.ts";
 
 export interface Expiry {
   readonly addresses: readonly Ip[];
@@ -12,28 +13,24 @@ export interface Expiry {
   readonly atMs: number;
 }
 
-const table = "inet heddle_peers_expiry";
+const chain = `${routerTable} expiry`;
 /** The kernel's clock counts nanoseconds in 64 bits. */
 const latestMs = Date.UTC(2262, 0);
 
-/** Returns one transaction that replaces the table. */
+/** Returns one transaction that replaces the chain. */
 export function expiryFilter(peers: readonly Expiry[]): string {
-  const removal = `add table ${table}\ndelete table ${table}\n`;
-  const expiring = peers.filter(({ atMs }) => atMs < latestMs);
-  if (expiring.length === 0) return removal;
-  const lookups = ([4, 6] as const).flatMap((family) => {
-    const entries = expiring.flatMap(({ addresses }, i) =>
-      addresses.flatMap((ip) => (familyOf(ip) === family ? `${ip} : jump peer${i}` : [])),
-    );
-    const sides = entries.length > 0 ? ["saddr", "daddr"] : [];
-    return sides.map((side) => `${family === 4 ? "ip" : "ip6"} ${side} vmap { ${entries.join()} }`);
-  });
+  const expiring = peers.filter(({ atMs }) => atMs < latestMs).toSorted((a, b) => a.atMs - b.atMs);
+  const rules = expiring.flatMap(({ addresses, atMs }) => [
+    `meta time < ${Math.ceil(atMs / 1000)} accept`,
+    ...addresses.flatMap((ip) =>
+      ["saddr", "daddr"].map((side) => `${familyOf(ip) === 4 ? "ip" : "ip6"} ${side} ${ip} drop`),
+    ),
+  ]);
   return [
-    `${removal}table ${table} {`,
-    ...expiring.map(({ atMs }, i) => `chain peer${i} { meta time >= ${Math.ceil(atMs / 1000)} drop; }`),
-    "chain expiry { type filter hook forward priority -10;",
-    ...lookups,
-    "}",
-    "}\n",
+    `add chain ${chain} { type filter hook forward priority -10; }`,
+    `flush chain ${chain}`,
+    ...rules.map((rule) => `add rule ${chain} ${rule}`),
+    ...(rules.length === 0 ? [`delete chain ${chain}`] : []),
+    "",
   ].join("\n");
 }

@@ -18,8 +18,7 @@ export interface Reach {
   readonly closed: readonly Cidr[];
 }
 
-const tableName = "heddle_peers";
-const table = `inet ${tableName}`;
+export const routerTable = "inet heddle_peers";
 const families = [
   { family: 4, ip: "ip", type: "ipv4_addr" },
   { family: 6, ip: "ip6", type: "ipv6_addr" },
@@ -44,9 +43,9 @@ export function routerFilter(tunnel: string, { pools, serviceRanges, closed }: R
         `ip saddr ${pool} ip daddr ${gatewayAddressIn(pool)} ${protocol} dport 53 dnat ip to ${gateway4}`,
     );
   return [
-    `add table ${table}`,
-    `delete table ${table}`,
-    `table ${table} {`,
+    `add table ${routerTable}`,
+    `delete table ${routerTable}`,
+    `table ${routerTable} {`,
     ...sets,
     chain("names", "nat hook prerouting priority -100", ofFamily(pools, 4).flatMap(queries)),
     chain("to_router", "filter hook input priority 0", [`iifname "${tunnel}" drop`]),

@@ -69,8 +69,9 @@ export class PeerRouter {
   /** It differs per node, because `wireguard-go` has one socket directory for all namespaces of a machine. */
   readonly #tunnel: string;
   #inside: Kernel | undefined;
-  #expiries: { readonly filter: string; readonly changes: number | undefined } | undefined;
-  #loaded: { readonly filter: string; readonly changes: number | undefined } | undefined;
+  #loaded:
+    | { readonly filter: string; readonly expiries?: string; readonly changes: number | undefined }
+    | undefined;
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -110,14 +111,13 @@ export class PeerRouter {
     this.#loaded = { filter, changes: changes() };
   }
 
-  /** Hands the expiries of the peers to the kernel, unless it has them. Call `repair` first. */
+  /** Hands the expiries of the peers to the kernel, unless it has them. Call `filter` first. */
   async expire(peers: readonly Expiry[]): Promise<void> {
-    const inside = this.#inside;
-    const filter = expiryFilter(peers);
-    const changes = () => inside?.countForeignNftChanges?.();
-    if (this.#expiries?.filter === filter && this.#expiries.changes === changes()) return;
-    await inside?.nftApply(filter);
-    this.#expiries = { filter, changes: changes() };
+    const loaded = this.#loaded;
+    const expiries = expiryFilter(peers);
+    if (!loaded || loaded.expiries === expiries) return;
+    await this.#inside?.nftApply(expiries);
+    this.#loaded = { ...loaded, expiries };
   }
 
   /** Removes all other peers from the device, if there is one. It needs nothing else to work. */
@@ -139,7 +139,6 @@ export class PeerRouter {
     this.#inside?.close();
     this.#inside = undefined;
     this.#loaded = undefined;
-    this.#expiries = undefined;
   }
 
   async #reopen(): Promise<Kernel> {

@@ -142,7 +142,7 @@ const ofTrust = [
     "without end, unless it has an expiry",
     "The gateway refuses it. Its record stays, and it works again after an extension.",
     "test/e2e/peers",
-    "a peer with its own key expires, and works again with the same file after an extension",
+    "a peer with its own key expires, also without an agent, and works again with the same file after an extension",
   ),
 ];
 

@@ -18,7 +18,8 @@ export interface Reach {
   readonly closed: readonly Cidr[];
 }
 
-export const routerTable = "inet heddle_peers";
+const tableName = "heddle_peers";
+export const routerTable = `inet ${tableName}`;
 const families = [
   { family: 4, ip: "ip", type: "ipv4_addr" },
   { family: 6, ip: "ip6", type: "ipv6_addr" },

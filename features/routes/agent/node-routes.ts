@@ -180,7 +180,7 @@ export class NodeRoutes {
     if (this.#follow()) this.#hostReader.request();
     this.#plan();
     if (!this.#desired) return state;
-    return { ...withRoutedRanges(state, this.#routing?.routes ?? []), extension: this.#desired };
+    return { ...withRoutedRanges(state, this.#desired.routing.routes), extension: this.#desired };
   }
 
   applied({ extension }: NodeDesired, isRulesetReplaced: boolean): void {

@@ -49,6 +49,8 @@ export interface RemoteTunnel {
   readonly isVxlanClosed?: true;
   /** VXLAN would reach the node, and is avoided only because it is readable. Layer-2 networks have no other tunnel. */
   readonly carriesFrames?: true;
+  /** The way leads over public addresses, so no backend but `bgp` may take it without WireGuard. */
+  readonly isSealed?: true;
   /** The ports of the two nodes that must be open for a handshake, in words. */
   readonly ports?: string;
 }
@@ -79,6 +81,8 @@ export interface FabricNetwork {
   readonly routedClients?: "closed" | "auto" | "beside-docker";
   /** Its containers have the floor of nft/tenant-floor.ts. */
   readonly tenant?: string;
+  /** The parts of `siteRanges` that are open to this tenant's network. */
+  readonly allow?: readonly Cidr[];
   /** Outside ranges that its containers never reach. */
   readonly deny?: readonly Cidr[];
   /** Outside ranges in which they reach only name servers. */
@@ -128,6 +132,21 @@ export interface RemoteNode {
   readonly sharesAddress?: true;
 }
 
+/** Another node that belongs to a tenant. */
+export interface TenantMachine extends Pick<RemoteNode, "name" | "underlay" | "vtepMac"> {
+  readonly tenant: string;
+  /** Its underlay addresses outside the pools. */
+  readonly hostAddresses: readonly Ip[];
+  /** All of its addresses in the pools. */
+  readonly prefixes: readonly Cidr[];
+}
+
+/** The addresses of all revoked nodes, apart from those that a current node has. */
+export interface RevokedAddresses {
+  readonly underlay: readonly Ip[];
+  readonly prefixes: readonly Cidr[];
+}
+
 /** A port of the host that leads to a container of this node. */
 export interface PublishedPort {
   readonly protocol: "tcp" | "udp" | "sctp";
@@ -175,6 +194,8 @@ export interface NodeDesired {
   readonly networks: readonly FabricNetwork[];
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
+  readonly tenantMachines?: readonly TenantMachine[];
+  readonly revoked?: RevokedAddresses;
   /** Monotonic time at which the kernel ends the node lease (nft/fence.ts). Absent: never. */
   readonly leaseEndMs?: number | undefined;
   readonly tunnelPorts?: TunnelPorts;
@@ -184,6 +205,10 @@ export interface NodeDesired {
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
   readonly floor?: TenantFloor;
+  /** Outside ranges that are closed to tenants. Absent until the upgrade is finished. */
+  readonly siteRanges?: readonly Cidr[];
+  /** The ranges of the routes whose gateway this node is. They count as `siteRanges`. */
+  readonly exitRanges?: readonly Cidr[];
   readonly routedOpenings?: readonly RoutedOpening[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

@@ -80,7 +80,7 @@ export class Sites {
   /** Returns all members of the mesh, this node included. `further` has their prefixes that are no blocks. */
   meshNodes(further?: ReadonlyMap<string, readonly Cidr[]>): MeshNode[] {
     return [...this.view.nodes.values()].flatMap(({ name, fabric }) => {
-      if (!fabric?.wireguard) return [];
+      if (!fabric?.wireguard || (fabric.isRevoked && name !== this.self.name)) return [];
       const { wireguard, epoch, underlay } = fabric;
       const prefixes = (this.view.prefixes.get(name) ?? [])
         .map(({ cidr }) => cidr)
@@ -90,7 +90,7 @@ export class Sites {
     });
   }
 
-  /** Adds the members of the mesh. A node outside of it, such as a revoked one, keeps its routes only if VXLAN is open. */
+  /** Adds the members of the mesh. A node outside of it keeps its routes only if VXLAN is open. */
   withTunnels(remotes: readonly RemoteNode[], tunnels: ReadonlyMap<string, Tunnel>): RemoteNode[] {
     const known = new Map(remotes.map((remote) => [remote.name, remote]));
     const members = [...tunnels].flatMap(([name, tunnel]) => {
@@ -98,7 +98,11 @@ export class Sites {
       if (!fabric) return [];
       const { rule, ports } = this.others.get(name) ?? {};
       const isEncrypted = (rule === "closed" || rule === "fallback") && this.arePublic(name);
-      const facts = { ...(ports && { ports }), ...(isEncrypted && { carriesFrames: true as const }) };
+      const facts = {
+        ...(ports && { ports }),
+        ...(isEncrypted && { carriesFrames: true as const }),
+        ...(rule === "sealed" && { isSealed: true as const }),
+      };
       return [{ ...(known.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel: { ...tunnel, ...facts } }];
     });
     return [...remotes.filter(({ name }) => !tunnels.has(name) && this.#isOpen(name)), ...members];
@@ -120,9 +124,7 @@ export class Sites {
 
   /** Returns true if a tunnel between this node and the other one has a public address at both ends. */
   arePublic(name: string): boolean {
-    const { address } = this.others.get(name) ?? {};
-    const own = tunnelAddress(this.self, this.self);
-    return [own, address].every((ip) => ip !== undefined && isPublicIp(ip));
+    return arePublic(tunnelAddress(this.self, this.self), this.others.get(name)?.address);
   }
 
   #isOpen(name: string): boolean {
@@ -130,18 +132,25 @@ export class Sites {
   }
 
   #sendersExcept(closed: ReadonlySet<string>): Senders {
-    const nodes = [...this.#nodes].flatMap(([name, { underlay }]) => (closed.has(name) ? [] : underlay));
+    const nodes = [...this.#nodes].flatMap(([name, { underlay, isRevoked }]) =>
+      isRevoked || closed.has(name) ? [] : underlay,
+    );
     return { nodes, admitsPrivate: this.view.encryption !== "on" };
   }
 
   #locate(name: string, node: FabricIdentity, surroundings: Surroundings): OtherNode {
     const { self } = this;
-    const reach = reachOf(self, node, surroundings);
     const address = tunnelAddress(self, node);
     const own = tunnelAddress(self, self);
+    const encrypts = this.view.encryption === "on";
+    const isStrict = encrypts && this.view.isRaised;
+    const found = reachOf(self, node, surroundings);
+    // The other customers of a provider share its public subnets.
+    const reach = found === "link" && isStrict && arePublic(own, address) ? "public" : found;
     const rule = vxlanRule({
       reach,
-      encrypts: this.view.encryption === "on",
+      encrypts,
+      isStrict,
       isDeclared: [self, node].some(({ wireguard }) => wireguard?.publicAddress),
       hasPublicUnderlay: own !== undefined && isPublicIp(own),
     });
@@ -150,6 +159,10 @@ export class Sites {
     const ports = ends.length > 0 && reach !== "link" ? ends.toSorted().join(" and ") : undefined;
     return { reach, rule, address, ports };
   }
+}
+
+function arePublic(...addresses: readonly (Ip | undefined)[]): boolean {
+  return addresses.every((ip) => ip !== undefined && isPublicIp(ip));
 }
 
 /** Empty for a node that other sites cannot reach. */

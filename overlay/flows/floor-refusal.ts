@@ -18,7 +18,8 @@ interface Connection {
 export type FloorFacts = FloorInput & { readonly hostAddresses: ReadonlySet<Ip> };
 
 export type FloorRefusal =
-  { readonly kind: "denied"; readonly range: Cidr } | { readonly kind: "tenant" | "tenant-node" };
+  | { readonly kind: "denied"; readonly range: Cidr }
+  | { readonly kind: "tenant" | "tenant-node" | "tenant-site" };
 
 export const dnsPorts = [53, 853];
 
@@ -49,7 +50,12 @@ export function floorRefusal(
   if (isPublished && !isWithin(publicRanges, dialled)) return closed;
   if (to?.tenant !== undefined) return { kind: "tenant" };
   if (floor?.apis.some(isApi)) return undefined;
-  return floor?.machines.includes(destination) || isWithin(publicRanges, destination) ? closed : undefined;
+  if (floor?.machines.includes(destination) || isWithin(publicRanges, destination)) return closed;
+  const isOfSite =
+    !to && isWithin(facts.siteRanges ?? [], destination) && !isWithin(serviceRanges, destination);
+  return isOfSite && !isDns && !isWithin(from.allow ?? [], destination)
+    ? { kind: "tenant-site" }
+    : undefined;
 }
 
 export function networkOf(networks: readonly FabricNetwork[], ip: Ip): FabricNetwork | undefined {

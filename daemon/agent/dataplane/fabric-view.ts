@@ -3,7 +3,7 @@
  * parsed once per change. An invalid record is skipped and counted, so that one damaged record never stops a node's
  * routes.
  */
-import { type Cidr, hostCidr, type Ip } from "../../../base/addr/index.ts";
+import { type Cidr, hostCidr, type Ip, privateRanges } from "../../../base/addr/index.ts";
 import {
   readTenant,
   Tenancy,
@@ -39,6 +39,7 @@ import {
 } from "../../../registry/index.ts";
 import { levelKey, levels } from "../../../store/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
+import { untrustedNodes } from "./untrusted-nodes.ts";
 
 export interface FabricView {
   /** The fabric has the level of this release: it is new, or its upgrade is finished. */
@@ -146,7 +147,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     peers,
     tenants: tenancy.tenants,
     tenancy,
-    encryption: encryptionOf(items.get(encryptionKey)),
+    encryption: encryptionOf(items.get(encryptionKey), isRaised),
     damaged,
   };
 }
@@ -195,7 +196,7 @@ export function desiredOf(
       policy,
       ...(separate && { separate }),
       ...(routedClients && { routedClients }),
-      ...(tenant !== undefined && { tenant }),
+      ...(tenant !== undefined && { tenant, ...(network.allow && { allow: network.allow }) }),
       ...(deny.length > 0 && { deny }),
       ...(denyExceptDns.length > 0 && { denyExceptDns }),
     };
@@ -204,7 +205,7 @@ export function desiredOf(
   const shared = sharedAddresses(view);
   for (const [name, prefixes] of view.prefixes) {
     const fabric = view.nodes.get(name)?.fabric;
-    if (name === self.name || !fabric) continue;
+    if (name === self.name || !fabric || fabric.isRevoked) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
     const isShared = underlay.some((ip) => shared.has(ip) || self.underlay.includes(ip));
     const sharing = isShared && { sharesAddress: true as const };
@@ -217,6 +218,8 @@ export function desiredOf(
     remotes,
     endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
+    ...(view.isRaised && { siteRanges: privateRanges }),
+    ...untrustedNodes(view, self.name),
   };
 }
 
@@ -225,6 +228,7 @@ function sharedAddresses({ nodes }: FabricView): ReadonlySet<Ip> {
   const seen = new Set<Ip>();
   const shared = new Set<Ip>();
   for (const { fabric } of nodes.values())
-    for (const ip of fabric?.underlay ?? []) (seen.has(ip) ? shared : seen).add(ip);
+    for (const ip of fabric && !fabric.isRevoked ? fabric.underlay : [])
+      (seen.has(ip) ? shared : seen).add(ip);
   return shared;
 }

@@ -35,6 +35,7 @@ import {
   wireguardPeersLink,
 } from "../../../overlay/index.ts";
 import { peerMtu as mtu } from "../peer-file.ts";
+import { type Expiry, expiryFilter } from "./expiry-filter.ts";
 import { removeRouter, routerPath, tunnelPrefix } from "./remove-router.ts";
 import { type Reach, routerFilter } from "./router-filter.ts";
 
@@ -68,7 +69,9 @@ export class PeerRouter {
   /** It differs per node, because `wireguard-go` has one socket directory for all namespaces of a machine. */
   readonly #tunnel: string;
   #inside: Kernel | undefined;
-  #loaded: { readonly filter: string; readonly changes: number | undefined } | undefined;
+  #loaded:
+    | { readonly filter: string; readonly expiries?: string; readonly changes: number | undefined }
+    | undefined;
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -106,6 +109,15 @@ export class PeerRouter {
     if (this.#loaded?.filter === filter && this.#loaded.changes === changes()) return;
     await inside?.nftApply(filter);
     this.#loaded = { filter, changes: changes() };
+  }
+
+  /** Hands the expiries of the peers to the kernel, unless it has them. Call `filter` first. */
+  async expire(peers: readonly Expiry[]): Promise<void> {
+    const loaded = this.#loaded;
+    const expiries = expiryFilter(peers);
+    if (!loaded || loaded.expiries === expiries) return;
+    await this.#inside?.nftApply(expiries);
+    this.#loaded = { ...loaded, expiries };
   }
 
   /** Removes all other peers from the device, if there is one. It needs nothing else to work. */

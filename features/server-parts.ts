@@ -51,7 +51,6 @@ import { announcementsPart, publicAddressesPart } from "./public-addresses/serve
 import { routesPart } from "./routes/server/part.ts";
 import { setsPart } from "./sets/part.ts";
 import { tenantsPart } from "./tenants/server/part.ts";
-import { tenantSitePart } from "./tenants/server/site-part.ts";
 import { upgradePart } from "./upgrade/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
@@ -92,7 +91,6 @@ export const serverParts: readonly ServerPart[] = [
   peersPart,
   routesPart,
   tenantsPart,
-  tenantSitePart,
   setsPart,
   consulMovePart,
   openAccessPart,

@@ -49,7 +49,7 @@ export {
   swarmServiceLabel,
 } from "./docker/registrar/facts.ts";
 export { ImageRequests } from "./docker/registrar/image-requests.ts";
-export { isOfPodman, isOwned, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
+export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { markProcess } from "./docker/registrar/process-watch.ts";
 export { type EngineChange, Registrar } from "./docker/registrar/registrar.ts";
 export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";

@@ -56,8 +56,6 @@ export interface ServerHooks {
   routedRanges?(): readonly Cidr[];
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
-  /** Returns further fields of that report. */
-  forAgents?(): object;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */
   readonly setting?: StoredSetting;
   /** The part's work at `heddle upgrade finish`, in order. Parts with this hook precede the part `upgrade`. */

@@ -5,7 +5,7 @@
  * Each node judges its own conntrack table, because other nodes see a container on one of its bridges as the node itself.
  */
 import * as z from "zod";
-import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { metadataRanges, type NetworkRecord } from "../../ipam/index.ts";
 import { type Connection, hasPorts } from "../../kernel/index.ts";
@@ -13,11 +13,12 @@ import { dnsPort, isAdvertised, isGateway } from "../../overlay/index.ts";
 
 export const closingQuestion = { kind: "closing-flows" } as const;
 
+const ip = z.string().refine(isIp).transform(parseIp);
 const closingFlow = z.object({
   network: z.string(),
-  way: z.enum(["bridges", "routed", "metadata"]),
-  from: z.string().max(64),
-  to: z.string().max(64),
+  way: z.enum(["bridges", "routed", "metadata", "site"]),
+  from: ip,
+  to: ip,
   /** Such as `80/tcp` or `icmp`. */
   port: z.string().max(16),
 });
@@ -32,6 +33,8 @@ export interface ClosingFacts {
   readonly bridgeSubnets: readonly Cidr[];
   /** The addresses of this host, and the underlay addresses of the other nodes. */
   readonly nodeAddresses: ReadonlySet<Ip>;
+  /** True if the connection leads from a tenant to a range of the site that is not open to it. */
+  readonly isToSite: (connection: Connection) => boolean;
 }
 
 /** Returns the ways into and out of a network that are open, although the operator has not chosen so. */
@@ -42,6 +45,7 @@ export function closingWays(network: NetworkRecord): Way[] {
     network.separate === undefined && ("bridges" as const),
     !isTenants && !network.routedClients && !isAdvertised(network) && ("routed" as const),
     !isTenants && !network.allowMetadata && ("metadata" as const),
+    isTenants && ("site" as const),
   ].filter((way) => way !== false);
 }
 
@@ -59,6 +63,7 @@ export function closingFlowOf(connection: Connection, facts: ClosingFacts): Clos
     return isWithin(bridgeSubnets, source) ? "bridges" : "routed";
   };
   const wayOut = (): Way | undefined => {
+    if (facts.isToSite(connection)) return "site";
     const asked = [destination, dialled?.address ?? destination].filter((ip) => !isGateway(ip));
     if (destinationPort !== dnsPort && asked.some((ip) => isWithin(metadataRanges, ip))) return "metadata";
     return !dialled && !isNode(destination) && isWithin(bridgeSubnets, destination) ? "bridges" : undefined;

@@ -1,8 +1,5 @@
-/** The shares by which servers and agents agree on the services of containers during an upgrade. */
+/** The share by which the dry run of an upgrade learns about the services of containers. */
 import * as z from "zod";
-
-/** In the report of a server. The previous release sends no such field. */
-export const closedShape = z.object({ isClosed: z.boolean().default(false) });
 
 /** In the report of a node: the containers whose services the finish would change. */
 export const openServicesShare = "open-services";

@@ -6,9 +6,9 @@
  * even if that is the server. Such a flow is recognized by its ports, because clients use high ones.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
-import { reaches } from "../../base/reach/index.ts";
+import { machineReaches, reaches } from "../../base/reach/index.ts";
 import type { Flow } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../desired.ts";
+import type { FabricNetwork, NodeDesired } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
 import { probePorts } from "../path/path-prober.ts";
 import { dnsPorts, type FloorFacts, floorRefusal, networkOf } from "./floor-refusal.ts";
@@ -26,7 +26,7 @@ export interface Opening {
   readonly mayBeOld: boolean;
 }
 
-export interface IsolationFacts extends FloorFacts {
+export interface IsolationFacts extends FloorFacts, Pick<NodeDesired, "tenantMachines" | "revoked"> {
   readonly serviceRanges: readonly Cidr[];
   /** The subnets of the host's own bridges. */
   readonly bridgeSubnets: readonly Cidr[];
@@ -82,7 +82,10 @@ export function judgeFlow(
   return isReverseRefused || (protocol === "udp" && !looksReversed) ? "end" : "forget";
 }
 
-/** The rules of nft/isolation.ts, nft/separation.ts and floor-refusal.ts, and the row `internal` of nft/source-table.ts. The other rows judge every packet. */
+/**
+ * The rules of nft/isolation.ts, separation.ts, tenant-machines.ts and revoked.ts, those of floor-refusal.ts, and the row `internal` of
+ * nft/source-table.ts. The other rows judge every packet.
+ */
 export function isolationRefuses(opening: Opening, facts: IsolationFacts): boolean {
   const { protocol, source, destination, port, dialled } = opening;
   const { networks, serviceRanges, hostAddresses, bridgeSubnets, isLeased } = facts;
@@ -97,6 +100,9 @@ export function isolationRefuses(opening: Opening, facts: IsolationFacts): boole
   if (!from && to?.separate && !isPublished && isWithin(bridgeSubnets, source)) return true;
   if (!to && from?.separate && dialled === undefined && isWithin(bridgeSubnets, destination)) return true;
   if (!from) return to?.policy === "internal" && isLeased(destination);
+  if (isWithin(facts.revoked?.prefixes ?? [], source)) return true;
+  const machine = facts.tenantMachines?.find(({ prefixes }) => isWithin(prefixes, source));
+  if (machine && to && !isPublished) return !machineReaches(machine.tenant, to);
   // The node of the client decides.
   if (!isLeased(source) || reaches(from, to)) return false;
   // A published port is open to every network that reaches the outside.

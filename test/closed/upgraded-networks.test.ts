@@ -95,7 +95,9 @@ test("the dry run names the flows that will end, and its commands keep them thro
   const plan = fabric.heddle("s1", "upgrade", "finish", "--dry-run");
   const [office = "", shop = ""] = ["office", "shop"].map((name) => workloads.get(name)?.addresses[0]);
   expect(plan).toContain(`172.17.0.2 to ${office} (80/tcp) on h2`);
-  expect(plan).toContain(`${clients[0]?.address} to ${office} (80/tcp) on h1`);
+  expect(plan).toMatch(
+    new RegExp(`(${clients.map(({ address }) => address).join("|")}) to ${office} .80/tcp. on h1`),
+  );
   expect(plan).toContain(`${shop} to ${metadataStandIn} (80/tcp) on h1`);
   const commands = [...plan.matchAll(/In use in office; to keep it, first run `heddle ([^`]+)`/g)];
   expect(commands).toHaveLength(3);

@@ -74,10 +74,7 @@ export const serverWatchPart = serverPart({
       },
       clock,
       rows: () => parts.status("report"),
-      reportToAgents: (report) => {
-        const json = JSON.stringify(
-          Object.assign(report, ...parts.hooks.map((hooks) => hooks.forAgents?.())),
-        );
+      reportToAgents: (json) => {
         for (const hooks of parts.hooks) hooks.reportToAgents?.(json);
       },
     });

@@ -38,7 +38,7 @@ export interface ServerWatchOptions {
   /** Undefined for an embedded store. */
   readonly members: MemberWatch | undefined;
   readonly rows: () => Promise<readonly ComponentStatus[]>;
-  readonly reportToAgents: (report: object) => void;
+  readonly reportToAgents: (json: string) => void;
   readonly clock: Clock;
 }
 
@@ -151,13 +151,15 @@ export class ServerWatch {
     const servers = registry
       .servers()
       .map(({ name, version }) => ({ name, version, capabilities: previousCapabilities }));
-    reportToAgents({
-      servers,
-      directory: directoryOf(this.roster.advertised()),
-      redundancy: forAgents(this.redundancy()),
-      publicAddresses: forAgents(this.#publicAddresses),
-      clock: this.#readClock(),
-    });
+    reportToAgents(
+      JSON.stringify({
+        servers,
+        directory: directoryOf(this.roster.advertised()),
+        redundancy: forAgents(this.redundancy()),
+        publicAddresses: forAgents(this.#publicAddresses),
+        clock: this.#readClock(),
+      }),
+    );
   }
 }
 

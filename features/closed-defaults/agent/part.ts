@@ -6,15 +6,15 @@ export const closedDefaultsPart = agentPart({
   name: "closed defaults",
   needs: { dataplane: dataplanePart },
   open({ kernel }, { dataplane }) {
-    let serviceRanges: NodeDesired["serviceRanges"];
+    let applied: NodeDesired | undefined;
     return {
       applied(state) {
-        ({ serviceRanges } = state);
+        applied = state;
       },
       answers: {
         async "closing-flows"() {
           const { seenFlows } = await import("./seen-flows.ts");
-          return JSON.stringify(await seenFlows(kernel, dataplane, serviceRanges ?? []));
+          return JSON.stringify(applied ? await seenFlows(kernel, dataplane, applied) : []);
         },
       },
     };

@@ -1,4 +1,5 @@
 /** Describes what the closed defaults will refuse, with the flows that the nodes have seen and the commands that keep them. */
+import { hostCidr } from "../../../base/addr/index.ts";
 import { count, parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { Reply } from "../../../daemon/server/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
@@ -26,6 +27,11 @@ const ways: Readonly<Record<Way, Words>> = {
     option: "--allow-metadata",
     field: "allowMetadata: true",
   },
+  site: {
+    closes: "private addresses outside of the fabric, and on a gateway to the routes of other networks",
+    option: "--allow",
+    field: "allow: [CIDR]",
+  },
 };
 
 /** Flows that are listed for one way of one network. */
@@ -46,19 +52,23 @@ export async function closingSteps(
   return Object.entries(ways).flatMap(([way, { closes, option, field }]) => {
     const names = networks.filter((each) => closingWays(each).includes(way as Way)).map(({ name }) => name);
     if (names.length === 0) return [];
-    const command = (name: string) => `heddle network update ${name} ${option}`;
+    const command = (name: string, ranges: readonly string[]) =>
+      ["heddle network update", name, option, ...(way === "site" ? new Set(ranges) : [])].join(" ");
     const inUse = names.flatMap((name) => {
       const flows = seen.filter((flow) => flow.way === way && flow.network === name);
       const lines = flows.map(({ from, to, port, node }) => `  ${from} to ${to} (${port}) on ${node}`);
       if (lines.length === 0) return [];
       return [
-        `In use in ${name}; to keep it, first run \`${command(shellWord(name))}\`:`,
+        `In use in ${name}; to keep it, first run \`${command(
+          shellWord(name),
+          flows.map(({ to }) => hostCidr(to)),
+        )}\`:`,
         ...lines.slice(0, flowsShownMax),
       ];
     });
     return [
       `Close ${count(names.length, "network")} to ${closes}: ${someOf(names)}.`,
-      `\`${command("NAME")}\` keeps a network open; in a declaration, write \`${field}\`.`,
+      `\`${command("NAME", ["CIDR"])}\` keeps that open; in a declaration, write \`${field}\`.`,
       ...(inUse.length > 0 ? inUse : ["No such connection is open, or has ended in the last two minutes."]),
       ...(silent.length > 0 ? [`These nodes did not report their connections: ${someOf(silent)}.`] : []),
     ].join("\n");

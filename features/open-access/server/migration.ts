@@ -85,7 +85,7 @@ export function closeOpenAccess({ store, registry, acl, writer, seen, isFromCons
   };
 }
 
-/** The agents apply this change themselves, when their servers report the new level. */
+/** The agents apply this change themselves, when their view has the new level. */
 export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeReports, "share">): Migration {
   const sentence = (cause: "variables" | "images", describe: (containers: string) => string) => {
     const containers = registry.nodes().flatMap(({ name }) => {

@@ -42,7 +42,6 @@ export const openAccessPart = serverPart({
         closeOpenAccess({ store, registry, acl, writer, seen, isFromConsul }),
         closeOpenServices(registry, reports),
       ],
-      forAgents: () => ({ isClosed: level.isRaised }),
     };
   },
 });

@@ -10,7 +10,7 @@ import type { NodeFloor } from "./node-floor.ts";
 export const tenantFloorPart = agentPart({
   name: "tenant floor",
   needs: { node: nodePart, connection: connectionPart, dataplane: dataplanePart },
-  async open({ options, kernel, clock, log, teardown }, { node, connection, dataplane }) {
+  async open({ options, clock, log, teardown }, { node, connection, dataplane }) {
     let floor: NodeFloor | undefined;
     let loading: Promise<NodeFloor> | undefined;
     const load = () =>
@@ -50,12 +50,6 @@ export const tenantFloorPart = agentPart({
       },
       applied(state) {
         if (floor) floor.applied = state;
-      },
-      answers: {
-        async "site-flows"() {
-          const { seenSiteFlows } = await import("./seen-site-flows.ts");
-          return JSON.stringify(floor?.applied ? await seenSiteFlows(kernel, floor.applied) : []);
-        },
       },
       records: () => floor?.records ?? [],
       report: () => floor?.report ?? {},

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { connects } from "../chaos/status/probes.ts";
-import { addressesOf as addressesOfHost, sh } from "../closed/machines.ts";
+import { addressesOf as addressesOfHost, forward, sh } from "../closed/machines.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import { GuardedFabric } from "../lab/guarded-fabric.ts";
@@ -70,6 +70,8 @@ beforeAll(async () => {
     servers.set(name, addresses);
   }
   for (const { network } of senders) if (network) clients.set(network, (await attach(h2, network)).container);
+  // As Docker does. A host that is no router would refuse its guests and its neighbours for that reason alone.
+  for (const host of [h1, h2]) sh(host, forward(1));
   [guest, metadata] = [addBridgeGuest(h2), addMetadataService(h2)];
   for (const ip of Object.values(beyond).flat()) sh(cluster.lab.router, `ip address add ${ip} dev lo`);
   for (const each of [h1, guest.container, metadata.container, cluster.lab.router]) serve(each);

@@ -44,9 +44,7 @@ export function routeBackends({
       return usageOf(registry);
     },
     unfiltered(call) {
-      // Without ACLs, every client reads the same data one by one, unless the store has kept tokens.
-      if (!call.rights().isUnfiltered || registry.acl.isBootstrapped)
-        call.rights().assert("acl", "", "write");
+      call.rights().assert("acl", "", "write");
       return registry;
     },
   };

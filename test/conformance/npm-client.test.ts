@@ -99,9 +99,11 @@ describe("agent", () => {
     expect(await agent.checks()).toEqual({});
   });
 
-  test("join is refused; forceLeave of a living node changes nothing", async () => {
+  test("join is refused; without ACLs, forceLeave is only for root, and changes no living node", async () => {
     await expect(agent.join("127.0.0.2")).rejects.toMatchObject({ statusCode: 501 });
-    await agent.forceLeave("n1");
+    await expect(agent.forceLeave("n1")).rejects.toMatchObject({ statusCode: 403 });
+    const ofRoot = new Consul({ ...http, socketPath: node.path("run/api.sock") }) as unknown as Client;
+    await ofRoot.agent.forceLeave("n1");
     expect(await agent.members()).toMatchObject([{ Name: "n1", Status: 1 }]);
   });
 

@@ -25,11 +25,19 @@ test.each(["h1", "h2"])(
       ]);
     expect(status("PUT", "kv/greeting", "-dhello")).toBe("200");
     expect(status("PUT", "agent/service/register", '-d{"Name":"web","Port":80}')).toBe("200");
-    expect([status("GET", "heddle/networks"), status("GET", "snapshot")]).toEqual(["200", "200"]);
+    expect([status("GET", "heddle/networks"), status("GET", "snapshot")]).toEqual(["200", "403"]);
 
     host.run(host.heddle("network", "create", "spare"));
     const file = join(host.dataDir, "saved");
-    host.run(["curl", "-sf", "-o", file, "127.0.0.1:8500/v1/snapshot"]);
+    host.run([
+      "curl",
+      "-sf",
+      "-o",
+      file,
+      "--unix-socket",
+      join(host.runDir, "api.sock"),
+      "127.0.0.1:8500/v1/snapshot",
+    ]);
     for (const header of ["Accept: */*", "X-Heddle-From-Node: true", "X-Forwarded-For;"]) {
       expect(status("DELETE", "heddle/networks/spare", "-H", header), header).toBe("403");
       expect(status("PUT", "snapshot", "-H", header, "--data-binary", `@${file}`), header).toBe("403");

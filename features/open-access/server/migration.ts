@@ -59,7 +59,7 @@ export function closeOpenAccess({ store, registry, acl, writer, seen, isFromCons
     async plan() {
       if (!acl)
         return [
-          `Let only root's local sockets change the network and restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} To keep it open to every client, first restart the servers with \`--acl allow\`.`,
+          `Let only root's local sockets change the network and save or restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} To keep it open to every client, first restart the servers with \`--acl allow\`.`,
         ];
       const token = await opened();
       if (!token || acl.defaultPolicy === "allow") return [];

@@ -37,7 +37,7 @@ export function page(): string {
     "Routes",
     "`api/heddle/`, the `routes.ts` of features and the tested table `test/reference/route-rights.ts`",
     [
-      "Without ACLs, only root's local sockets have `operator:write` and `acl:write`, although every client may save a snapshot while the store has no tokens. With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path. The column **tenant** says whether a tenant's token may use the route, for the tenant's own entries.",
+      "Without ACLs, only root's local sockets have `operator:write`, `acl:read` and `acl:write`. With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path. The column **tenant** says whether a tenant's token may use the route, for the tenant's own entries.",
       "## Heddle's API",
       "`/v1/heddle/openapi.json` describes the parameters and the responses.",
       table(

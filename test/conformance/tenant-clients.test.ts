@@ -76,7 +76,10 @@ test("`heddle tenant token` creates, lists and revokes with a tenant's token", (
   expect(output(heddle(reader, "tenant token ls"))).toMatch(/physics +read-only +\d{4}-.* \(this token\)/);
   expect(attempt(heddle(reader, "kv put physics/a 1")).stderr).toContain("the token is read-only");
   const [, revoke = ""] = /To revoke it: heddle (.*)/.exec(created.stderr) ?? [];
-  expect(output(heddle(first, revoke))).toMatch(/^revoked token \S+, and 1 token created with it$/);
+  expect(attempt(heddle(first, revoke)).stderr).toMatch(/1 token created with it.*confirm with --yes/s);
+  expect(output(heddle(first, `${revoke} --yes`))).toMatch(
+    /^revoked token \S+, and 1 token created with it$/,
+  );
   expect(attempt(heddle(longer.stdout.trim(), "tenant token ls")).stderr).toContain("ACL not found");
   expect(attempt(heddle(first, revoke)).status).toBe(4);
 });

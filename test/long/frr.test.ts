@@ -64,7 +64,7 @@ function declare(peer: object): string {
     file,
     JSON.stringify({ set: "rack", bgpPeers: [{ address: "10.1.0.1", as: 65_000, ...peer }] }),
   );
-  return heddle(`apply ${file} --adopt`);
+  return heddle(`apply ${file} --adopt --yes`);
 }
 
 /** Waits until the row `bgp` of the node matches, and returns it. */

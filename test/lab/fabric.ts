@@ -131,3 +131,12 @@ export class Fabric extends LabFabric {
     return all.map(([name, process]) => `── ${name}\n${process?.stderr ?? ""}`).join("\n");
   }
 }
+
+/** A fabric in which every agent with `--relay` is a relay from its first session on. */
+export class AnyRelayFabric extends Fabric {
+  override async startServer(...options: readonly string[]): Promise<Background> {
+    const server = await super.startServer(...options);
+    this.ask(this.serverHost, "node", "relays", "--any");
+    return server;
+  }
+}

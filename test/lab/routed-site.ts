@@ -10,6 +10,7 @@ import { allApplied } from "./barrier.ts";
 import { CniRuntime } from "./cni-runtime.ts";
 import { type Background, ready, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
+import { AnyRelayFabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { componentsOf } from "./local-api.ts";
 import type { Question } from "./source-echo.ts";
@@ -99,12 +100,7 @@ export class RoutedSite {
       "--no-docker",
       ...(name === relay ? ["--relay"] : []),
     ];
-    const cluster = await TestCluster.open({ hosts, agent });
-    if (relay) {
-      cluster.fabric.ask(cluster.host("near"), "node", "relays", "--only", relay);
-      await cluster.settled();
-    }
-    return new RoutedSite(cluster);
+    return new RoutedSite(await TestCluster.openWith({ hosts, agent }, (first) => new AnyRelayFabric(first)));
   }
 
   private constructor(cluster: TestCluster) {

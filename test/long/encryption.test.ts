@@ -8,6 +8,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { allApplied } from "../lab/barrier.ts";
 import { waitFor } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
+import { AnyRelayFabric } from "../lab/fabric.ts";
 import { fastPathAttached } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
 import {
@@ -54,7 +55,7 @@ beforeAll(async () => {
     if (host.name === "o2" && host.address !== "10.20.0.11") moveToSecondSubnet(host);
     return optionsOf(host);
   };
-  cluster = await TestCluster.open({ lab, hosts, agent, server: ["--node", "h1"] });
+  cluster = await TestCluster.openWith({ lab, hosts, agent }, (first) => new AnyRelayFabric(first));
   [h1, p1, c1, c2, t1, o1, o2] = cluster.hosts as [Host, Host, Host, Host, Host, Host, Host];
   for (const host of cluster.hosts) members.set(host, await cluster.attach(host, `app=${host.name}`));
 }, 3 * settleMs);

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newKeyPair } from "../../../overlay/index.ts";
 import { tryRun, waitFor } from "../../lab/command.ts";
+import { AnyRelayFabric } from "../../lab/fabric.ts";
 import type { Host } from "../../lab/host.ts";
 import { Lab } from "../../lab/lab.ts";
 import { ipv4Of, TestCluster } from "../../lab/test-cluster.ts";
@@ -27,12 +28,13 @@ function benchPath(isRelayed: boolean): BenchPath {
 }
 
 async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Promise<Ends> {
-  const cluster = await TestCluster.open({
-    hosts: { ...(isRelayed && { hub: 1 }), h1: 1, h2: 1 },
-    // The node of a server may be a relay.
-    server: ["--node", "hub"],
-    agent: ({ name }) => ["--wireguard-go", ...(name === "hub" ? ["--relay"] : [])],
-  });
+  const cluster = await TestCluster.openWith(
+    {
+      hosts: { ...(isRelayed && { hub: 1 }), h1: 1, h2: 1 },
+      agent: ({ name }) => ["--wireguard-go", ...(name === "hub" ? ["--relay"] : [])],
+    },
+    (first) => new AnyRelayFabric(first),
+  );
   cleanup.defer(async () => {
     for (const host of cluster.hosts)
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));

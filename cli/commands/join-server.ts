@@ -70,7 +70,6 @@ export async function joinServer({ servers, token }: JoinWord, given: SetupOptio
     firstTrusted: (addresses, failed) => firstTrustedServer(addresses, parsed, failed),
   });
   const found = isAdmitted ? undefined : await line.find();
-  if (!certified) await assertCanEncrypt(found, address, own);
   const join = { servers: [...new Set([found?.server ?? server, ...servers])], token };
   const place = {
     dataDir,
@@ -88,6 +87,7 @@ export async function joinServer({ servers, token }: JoinWord, given: SetupOptio
         if (!isWorking || !isFabricError(error)) throw error;
         if (!/^(?:CONTROL_TOKEN|ETCD_CHANGE)_REFUSED$/.test(error.code)) throw error;
       });
+  if (!certified) await assertCanEncrypt(found, address, own);
   if (fabric && found && certified && certified.fabric !== fabricOfAuthorities(found.authority))
     throw refused(command, `this machine is node ${node} of another fabric; use a token of its own fabric`);
   // A run that was killed after the admission has left the fabric's settings in the record.

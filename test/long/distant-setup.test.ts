@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import type { ProcessStatus } from "../../api/index.ts";
+import { kernelHasWireguard } from "../../kernel/index.ts";
 import { debianPackage } from "../lab/debian-package.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
 import { type PackagedHost, PackagedHosts } from "../lab/packaged-hosts.ts";
@@ -54,7 +55,10 @@ test("the printed lines work from other sites, also without the first provider a
   s2.sh(`${serverLine} ${located(s2)}`);
   s3.sh(`${serverLine} ${located(s3)} --no-relay`);
   expect(JSON.parse(s3.sh(`${serverLine} ${located(s3)} --dry-run --json`)).changes).toEqual([]);
-  expect(n1.sh(`${nodeLine} --dry-run`)).toContain("This was a dry run");
+  // The later joins with that option carry out the fix.
+  const withoutOption = (await kernelHasWireguard()) ? "This was a dry run" : "or add --wireguard-go";
+  expect(n1.sh(`${nodeLine} --dry-run 2>&1 || true`)).toContain(withoutOption);
+  expect(n1.sh(`${nodeLine} --wireguard-go --dry-run`)).toContain("This was a dry run");
   await expect
     .poll(() => s1.sh("heddle server ls || true"), slowly)
     .toContain("survives the loss of 1 server");

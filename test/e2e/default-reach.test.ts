@@ -85,7 +85,7 @@ beforeAll(async () => {
 }, 400_000);
 afterAll(() => cluster?.dispose());
 
-function netnsOf({ kind, network = "" }: Sender): string {
+function netnsOf({ kind, network = "shop" }: Sender): string {
   const places = {
     container: clients.get(network),
     node: h2,
@@ -97,7 +97,7 @@ function netnsOf({ kind, network = "" }: Sender): string {
   return places[kind]?.netns ?? expect.unreachable();
 }
 
-function addressesFor(from: Sender, { kind, network = from.network ?? "" }: Receiver): readonly string[] {
+function addressesFor(from: Sender, { kind, network = from.network ?? "shop" }: Receiver): readonly string[] {
   const [inNetwork = [], ofNode] = [servers.get(network), addressesOfHost(h1)];
   const ofH2 = { bridge: guest.addresses, metadata: metadata.addresses };
   return { own: inNetwork, container: inNetwork, published: ofNode, node: ofNode, ...ofH2, ...beyond }[kind];

@@ -188,10 +188,11 @@ export class SourceLab {
     const service = { Name: name, Address: address, Port: instancePort, Meta: { "heddle-virtual": "true" } };
     await this.cluster.registered(this.h2, service);
     const type = address.includes(":") ? "AAAA" : "A";
-    await this.cluster.settled();
-    const [found] = this.cluster.dig(this.h2, `${name}.virtual.consul`, type, "+time=5");
-    if (!found) throw new Error(`after the barrier, h2 has no address of the service ${name}`);
-    return found;
+    // The barrier never ends here, because h3 has no direct path into the networks of that backend.
+    return await waitFor(
+      `the address of ${name}`,
+      () => this.cluster.dig(this.h2, `${name}.virtual.consul`, type)[0],
+    );
   }
 }
 

@@ -142,6 +142,16 @@ test("its paths are probed like all others, and its rules need no repair", async
   expect(h1.run(["nft", "list chain inet heddle foreign_source"])).toContain("counter packets 0 ");
 });
 
+test("its containers use a route of their network", async () => {
+  cluster.lab.router.run(["ip", "address", "add", "192.168.5.7", "dev", "lo"]);
+  ask("route", "add", "192.168.5.0/24", "--via", "lost", "h1", "--network", "physics");
+  await waitFor("the range", () => pings(jobOn(far).container, "192.168.5.7"));
+  const probes = () => lost.run(["nft", "list chain inet heddle foreign_source"]);
+  await waitFor("a gateway that answers", () => cluster.fabric.component(far, "routes")?.state === "ok");
+  expect(probes()).toContain("counter packets 0 ");
+  ask("route", "rm", "192.168.5.0/24");
+});
+
 test("it reaches published ports, but no port of the node through a tunnel", async () => {
   const portMappings = [{ hostPort: 8080, containerPort: 80, protocol: "tcp" }];
   const shop = await attach(h1, "auto", { runtimeConfig: { portMappings } });

@@ -102,7 +102,8 @@ describe("agent", () => {
   test("join is refused; without ACLs, forceLeave is only for root, and changes no living node", async () => {
     await expect(agent.join("127.0.0.2")).rejects.toMatchObject({ statusCode: 501 });
     await expect(agent.forceLeave("n1")).rejects.toMatchObject({ statusCode: 403 });
-    const ofRoot = new Consul({ ...http, socketPath: node.path("run/api.sock") }) as unknown as Client;
+    const atSocket = { ...http, socketPath: node.path("run/api.sock") };
+    const ofRoot = new Consul(atSocket) as unknown as Client;
     await ofRoot.agent.forceLeave("n1");
     expect(await agent.members()).toMatchObject([{ Name: "n1", Status: 1 }]);
   });

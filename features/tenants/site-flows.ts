@@ -27,7 +27,7 @@ export function siteClosingSteps(
       seen.flatMap((flow) => (flow.network === network ? hostCidr(parseIp(flow.to)) : [])),
     );
     if (ranges.size === 0) return [];
-    return `In use in ${network}; to keep it, first run \`heddle network update ${shellWord(network)} --allow ${[...ranges].toSorted().join(" ")}\`.`;
+    return `In use in ${network}; to keep it, first run \`heddle network update ${shellWord(network)} --allow ${[...ranges].toSorted().map(shellWord).join(" ")}\`.`;
   });
   return [
     [

@@ -32,7 +32,7 @@ export function byFloor({ applied, view, kernel }: FloorSources): AsyncPolicyJud
     if (refusal.kind === "tenant-site")
       return {
         rule: `tenant ${own.tenant} reaches no range of the site that the operator has not opened`,
-        fix: `the operator can open it with \`heddle network update ${shellWord(own.name)} --allow ${hostCidr(to.ip)}\``,
+        fix: `the operator can open it with \`heddle network update ${shellWord(own.name)} --allow ${shellWord(hostCidr(to.ip))}\``,
       };
     if (refusal.kind !== "denied")
       return {

@@ -56,7 +56,11 @@ async function allIsWell(): Promise<void> {
     return true;
   };
   await waitFor("all tasks", hasAllTasks, settleMs);
-  const isWell = () => machine("host2").sh("heddle status --fabric").startsWith("fabric east: all is well");
+  const isWell = () => {
+    const status = machine("host2").sh("heddle status --fabric");
+    if (!status.startsWith("fabric east: all is well")) throw new Error(status);
+    return true;
+  };
   await waitFor("a status without problems", isWell, settleMs);
 }
 

@@ -26,12 +26,12 @@ export function assertOwnAddresses(
     const taken = addressesOf(node).find((ip) => fresh.includes(ip));
     if (!taken || (fabric.isEphemeral && !registry.isLive(node.name))) continue;
     // The name of another tenant's machine is not this tenant's to know.
-    const holder = fabric.tenant === undefined ? shellWord(node.name) : "NAME";
+    const holder = fabric.tenant === undefined ? node.name : "NAME";
     throw new FabricError(
       "CONTROL_INVALID_NODE",
       `join node "${name}": a node of another owner has its address ${taken}`,
       {
-        fix: `give this machine another address; if that node is gone, the operator runs \`heddle node forget ${holder}\``,
+        fix: `give this machine another address; if that node is gone, the operator runs \`heddle node forget ${shellWord(holder)}\``,
       },
     );
   }

@@ -42,7 +42,9 @@ export const hostPortsPart = agentPart({
       });
       return opened;
     };
-    const hold = () => void (isServing && ports?.hold());
+    const hold = () => {
+      if (isServing) ports?.hold();
+    };
     const stopFollowing = endpoints.onChange(hold);
     teardown.add("host ports", () => {
       isServing = false;

@@ -55,7 +55,8 @@ export function closingFlowOf(connection: Connection, facts: ClosingFacts): Clos
   const networkOf = (ip: Ip) =>
     networks.find(({ pools }) => pools.some(({ cidr }) => cidrContains(cidr, ip)));
   const isNode = (ip: Ip) => nodeAddresses.has(ip) || isGateway(ip);
-  const [from, to] = [networkOf(source), networkOf(destination)];
+  const from = networkOf(source);
+  const to = networkOf(destination);
 
   const wayIn = (): Way | undefined => {
     const isPublished = dialled && !isWithin(serviceRanges, dialled.address);

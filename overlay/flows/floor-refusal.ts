@@ -53,9 +53,7 @@ export function floorRefusal(
   if (floor?.machines.includes(destination) || isWithin(publicRanges, destination)) return closed;
   const isOfSite =
     !to && isWithin(facts.siteRanges ?? [], destination) && !isWithin(serviceRanges, destination);
-  return isOfSite && !isDns && !isWithin(from.allow ?? [], destination)
-    ? { kind: "tenant-site" }
-    : undefined;
+  return isOfSite && !isDns && !isWithin(from.allow ?? [], destination) ? { kind: "tenant-site" } : undefined;
 }
 
 export function networkOf(networks: readonly FabricNetwork[], ip: Ip): FabricNetwork | undefined {

@@ -45,9 +45,7 @@ export function siteRules(
       [to("==", "site"), to("!=", "pools"), to("!=", "balanced")],
       `to_site${family}`,
       (site) => [
-        ...["udp", "tcp"].map((protocol) =>
-          rule(site, match("==", field(protocol, "dport"), dnsPort), pass),
-        ),
+        ...["udp", "tcp"].map((protocol) => rule(site, match("==", field(protocol, "dport"), dnsPort), pass)),
         ...opened.flatMap(({ target, allow }) => [
           addressSet(`${target}${family}`, family, allow),
           plainChain(`${target}${family}`),

@@ -98,7 +98,8 @@ function netnsOf({ kind, network = "shop" }: Sender): string {
 }
 
 function addressesFor(from: Sender, { kind, network = from.network ?? "shop" }: Receiver): readonly string[] {
-  const [inNetwork = [], ofNode] = [servers.get(network), addressesOfHost(h1)];
+  const inNetwork = servers.get(network) ?? [];
+  const ofNode = addressesOfHost(h1);
   const ofH2 = { bridge: guest.addresses, metadata: metadata.addresses };
   return { own: inNetwork, container: inNetwork, published: ofNode, node: ofNode, ...ofH2, ...beyond }[kind];
 }

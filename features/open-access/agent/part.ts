@@ -30,7 +30,7 @@ export const openServicesPart = agentPart({
       for (const registrar of registrars) registrar.replan();
     });
     teardown.add("services of images", stopFollowing);
-    const value: OpenServices = { isOpen, add: (registrar) => void registrars.push(registrar) };
+    const value: OpenServices = { isOpen, add: (registrar) => registrars.push(registrar) };
     return {
       value,
       report() {

@@ -49,7 +49,7 @@ function watchConsulClients(host: PackagedHost): void {
   clients = [...clients, `writes on ${host.host.name}`, `lookups on ${host.host.name}`];
 }
 
-async function allIsWell(): Promise<void> {
+async function allIsWell(headline = "all is well"): Promise<void> {
   const hasAllTasks = () => {
     const lines = machine("host2").sh("docker service ls --format '{{.Name}} {{.Replicas}}'").split("\n");
     expect(lines.filter((line) => !/ (\d+)\/\1\b/.test(line))).toEqual([]);
@@ -58,7 +58,7 @@ async function allIsWell(): Promise<void> {
   await waitFor("all tasks", hasAllTasks, settleMs);
   const isWell = () => {
     const status = machine("host2").sh("heddle status --fabric");
-    if (!status.startsWith("fabric east: all is well")) throw new Error(status);
+    if (!status.startsWith(`fabric east: ${headline}`)) throw new Error(status);
     return true;
   };
   await waitFor("a status without problems", isWell, settleMs);
@@ -165,7 +165,8 @@ async function addTenants(): Promise<void> {
   }
   const isNew = (client: string) => (client.endsWith("spot1") ? any : 0);
   clients = [...clients, "physics-calls on spot1", "genomics-calls on spot1", "physics-queries on spot1"];
-  await allIsWell();
+  // Without a route, the site's ranges are closed to genomics.
+  await allIsWell("no fault, but connections are being refused");
   const unrouted = "genomics-queries on spot1";
   await waitFor("a query without a route", () => traffic.log(unrouted).at(-1)?.includes("timeout expired"));
   await endStep("the tenants", isNew);

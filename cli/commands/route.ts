@@ -25,7 +25,7 @@ export async function add(range: string, options: RouteOptions): Promise<void> {
   if (!options.via) throw usage("add", range, "name its gateways with --via");
   const added = await connect(options).json<ShownRoute>("POST", routes, { range, ...settingsOf(options) });
   const route = await reported(added, options);
-  const note = `Containers on a gateway reach the range as before, whatever their network; \`heddle network update NAME --deny ${shellWord(route.range)}\` closes it to a network.`;
+  const note = `The operator's containers on a gateway reach the range as before, whatever their network; \`heddle network update NAME --deny ${shellWord(route.range)}\` closes it to a network.`;
   print(options, route, () => `added route ${route.range}\n\n${describe(route)}\n${note}`);
 }
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { systemClock } from "../../base/clock/index.ts";
+import { withClosedDefaults } from "../../ipam/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
 import { heddleOperations, routesOf } from "../create-api.ts";
@@ -50,6 +51,7 @@ const trace: Trace = {
 async function start() {
   const started: { api?: Awaited<ReturnType<typeof startApi>> } = {};
   const fabric = {
+    withDefaults: withClosedDefaults,
     networks: async () => [network],
     createNetwork: async () => network,
     updateNetwork: async () => ({ ...network, labels: { stage: "dev" }, generation: 1 }),

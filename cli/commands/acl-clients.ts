@@ -9,6 +9,7 @@ const catalog = reads("service") + reads("node");
 
 /** Prometheus asks the agent for its datacenter, and scrapes its metrics. */
 const rulesByClient = new Map([
+  ["dns", catalog + reads("query")],
   ["traefik", catalog],
   ["prometheus", catalog + reads("agent")],
   ["consul-template", catalog],

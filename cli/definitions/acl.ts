@@ -42,7 +42,7 @@ function defineTokens(acl: Command): void {
   )
     .option(
       "--for <program>",
-      "allow only the reads of traefik, prometheus, consul-template or consul-template:KEY-PREFIX, and print only the secret",
+      "allow only the reads of dns, traefik, prometheus, consul-template or consul-template:KEY-PREFIX, and print only the secret",
     )
     .option("--accessor <uuid>", "accessor ID, the public name of the token (default: a new one)")
     .option("--secret <uuid>", "secret that clients send (default: a new one)")

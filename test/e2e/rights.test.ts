@@ -106,6 +106,7 @@ test("a token for a known program reads what that program needs, and writes noth
     const paths = ["agent/self", "agent/metrics", "kv/app/a", "kv/other"];
     return paths.filter((path) => curl(`127.0.0.1:8500/v1/${path}`).status === 0);
   };
+  expect(readable("dns")).toEqual([]);
   expect(readable("traefik")).toEqual([]);
   expect(readable("prometheus")).toEqual(["agent/self", "agent/metrics"]);
   expect(readable("consul-template:app/")).toEqual(["kv/app/a"]);

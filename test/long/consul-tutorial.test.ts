@@ -1,4 +1,5 @@
 /** The tutorial for the move from Consul works as it is written, with a real Consul under systemd and the real packages. */
+import { randomUUID } from "node:crypto";
 import { expect, test } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
@@ -124,12 +125,19 @@ test(
   testMs,
 );
 
-/** Ends the page before the switch, drops host3, and gives host2 the line for client agents. */
+/** Ends the page before the switch, and makes host2 the only other host, with the line and the token for client agents. */
 function withOneClient(text: string): string {
+  const secret = randomUUID();
+  const asClient = (/```sh\n# on host2\n.*?```/s.exec(text)?.[0] ?? "")
+    .replace("$(cat consul.token)", secret)
+    .replace("heddle1-server.", "heddle1.");
   return text
     .slice(0, text.indexOf("## Switch\n"))
-    .replace(/```sh\n# on host3\n.*?```/s, "")
-    .replace("\nheddle join heddle1-server.", "\nheddle join heddle1.");
+    .replaceAll(/```sh\n# on host[23]\n.*?```/gs, "")
+    .replace(
+      /(-policy-name heddle-move)\n```/,
+      (_all, option) => `${option} -secret ${secret}\n\`\`\`\n\n${asClient}`,
+    );
 }
 
 test(

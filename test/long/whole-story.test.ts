@@ -118,6 +118,8 @@ async function addSecondProvider(): Promise<void> {
   );
   for (const { path, content } of userData.write_files) worker.write(path, content);
   await site.run("spot1", "apt-get install -y ./heddle_*.deb");
+  worker.write("etc/heddle/dns.token", machine("host1").sh("cat /root/dns.token"));
+  worker.sh("echo 'acl-token-file: /etc/heddle/dns.token' >> /etc/heddle/heddle.yaml");
   await site.run("spot1", `${userData.runcmd[0]} ${locationOf(worker, "frankfurt")}`);
   site.joinSwarm(worker, "worker", machine("host1"));
   expect(worker.sh("dig +short @127.0.0.1 -p 8600 web.service.east.consul").split("\n")).toHaveLength(3);

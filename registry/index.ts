@@ -143,6 +143,7 @@ export { registryLimits } from "./limits.ts";
 export {
   addedNameTag,
   addressOfNode,
+  areZonesApart,
   type CheckEntry,
   type CheckRecord,
   type CheckStatus,

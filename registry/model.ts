@@ -21,6 +21,11 @@ export interface Release {
 /** The zone of a node without `--zone`, which says nothing about its place. */
 export const defaultZone = "default";
 
+/** Returns true if both zones are given, and differ. */
+export function areZonesApart(a = defaultZone, b = defaultZone): boolean {
+  return a !== b && a !== defaultZone && b !== defaultZone;
+}
+
 /** Data that other nodes need to reach this node's containers. Absent for nodes outside the fabric. */
 export interface FabricIdentity {
   readonly zone: string;

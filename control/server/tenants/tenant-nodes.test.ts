@@ -40,7 +40,7 @@ async function open() {
   async function node(
     name: string,
     tenant?: string,
-    { address, ...options }: Partial<ControlClientOptions> & { readonly address?: string } = {},
+    { address, zone, ...options }: Partial<ControlClientOptions> & { address?: string; zone?: string } = {},
   ) {
     const { text: token } = await trust.createToken(tenant ? { tenant } : {});
     const own = await AgentTrust.open({
@@ -56,6 +56,7 @@ async function open() {
       node: {
         ...fabric.identity(name),
         ...at(address ?? (tenant ? "192.0.2.11" : "192.0.2.12")),
+        ...(zone && { zone }),
         vtepMac: parseMac(`02:00:00:00:01:0${tenant ? 1 : 2}`),
       },
       ...options,
@@ -193,10 +194,19 @@ test("it cannot report the address of another owner's node, until that node is f
   const { node, writer } = await open();
   const gone = await node("n1");
   const { client } = await node("p1", "physics", { address: "192.0.2.12" });
-  expect(client.state.error?.message).toMatch(
-    /another owner has its address 192.0.2.12.*heddle node forget n1/,
-  );
+  expect(client.state.error?.message).toMatch(/another owner has its address 192.0.2.12.*another site$/);
   await gone.client.close();
+  await vi.waitFor(() => expect(client.state.error?.message).toContain("heddle node forget n1"), 20_000);
   await writer.removeNode("n1");
   await vi.waitFor(() => expect(client.state.connected).toBe(true), 20_000);
+});
+
+test("it may have the private address of a node at another site", async () => {
+  const { node } = await open();
+  await node("s1", undefined, { address: "203.0.113.10" });
+  await node("n1", undefined, { address: "172.31.0.10", zone: "home" });
+  const isAdmitted = async (name: string, zone: string) =>
+    (await node(name, "physics", { address: "172.31.0.10", zone })).client.state.connected;
+  expect([await isAdmitted("p1", "home"), await isAdmitted("p2", "default")]).toEqual([false, false]);
+  expect(await isAdmitted("p3", "cloud")).toBe(true);
 });

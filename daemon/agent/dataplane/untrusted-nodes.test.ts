@@ -28,6 +28,22 @@ test("a tenant's machine owns neither another node's static address, nor a pool 
   ]);
 });
 
+test.each([
+  ["home", []],
+  ["cloud", ["172.31.0.10"]],
+  ["elsewhere", ["172.31.0.10"]],
+])("seen from the zone %s, a tenant's machine with another site's address has %j", (zone, addresses) => {
+  const underlay = ["172.31.0.10"];
+  const view = viewOf({
+    self: { ...self, zone },
+    twin: { underlay, zone: "home" },
+    other: { underlay, zone: "cloud", tenant: "lab" },
+  });
+  expect(untrustedNodes(view, "self").tenantMachines).toMatchObject([
+    { underlay: addresses, hostAddresses: addresses },
+  ]);
+});
+
 test("a revocation spares the addresses that current nodes have", () => {
   const view = viewOf({ self, other: { isRevoked: true, underlay: ["192.0.2.1", "fd00::2"] } });
   expect(untrustedNodes(view, "self")).toEqual({ revoked: { underlay: ["fd00::2"], prefixes } });

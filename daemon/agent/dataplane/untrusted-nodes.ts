@@ -8,7 +8,7 @@ import {
   rangeWithout,
 } from "../../../base/addr/index.ts";
 import type { NodeDesired, RemotePrefix } from "../../../overlay/index.ts";
-import type { NodeRecord } from "../../../registry/index.ts";
+import { areZonesApart, type NodeRecord } from "../../../registry/index.ts";
 
 interface Fabric {
   readonly nodes: ReadonlyMap<string, Pick<NodeRecord, "name" | "fabric">>;
@@ -27,15 +27,20 @@ export function untrustedNodes(view: Fabric, self: string): Untrusted {
   if (machines.length + revoked.length === 0) return {};
   const prefixesOf = exclusivePrefixes(view);
   const inUse = new Set(current.flatMap(({ fabric }) => fabric.underlay));
-  const tenantMachines = machines.map(({ name, fabric: { tenant = "", underlay, vtepMac } }) => ({
-    name,
-    tenant,
-    underlay,
-    vtepMac,
+  const ownZone = view.nodes.get(self)?.fabric?.zone;
+  const nearby = new Set(
+    current.flatMap(({ fabric: { zone, underlay, isEphemeral, isDisplaced } }) =>
+      zone === ownZone && !isEphemeral && !isDisplaced ? underlay : [],
+    ),
+  );
+  const tenantMachines = machines.map(({ name, fabric }) => {
+    const { tenant = "", zone, vtepMac } = fabric;
+    // Sites may use the same private address. Here, it is that of the lasting node in this zone.
+    const underlay = fabric.underlay.filter((ip) => !areZonesApart(zone, ownZone) || !nearby.has(ip));
     // Otherwise a machine could report the address of a container as its own.
-    hostAddresses: underlay.filter((ip) => !view.pools.some((pool) => cidrContains(pool, ip))),
-    prefixes: prefixesOf(name),
-  }));
+    const hostAddresses = underlay.filter((ip) => !view.pools.some((pool) => cidrContains(pool, ip)));
+    return { name, tenant, underlay, vtepMac, hostAddresses, prefixes: prefixesOf(name) };
+  });
   return {
     ...(machines.length > 0 && { tenantMachines }),
     ...(revoked.length > 0 && {

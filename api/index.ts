@@ -9,6 +9,7 @@ export {
 } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
+export { withOpenAccess } from "./access/open-access.ts";
 export { fromNode, fromNodeHeaders, fromPort, rightsAtSocket } from "./access/senders.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";

@@ -31,7 +31,7 @@ export interface AgentContext extends ProcessContext {
 export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, HostHooks, TenantHooks {
   /** Answers the agent's own requests to its API, with the rights of its token, or else those of DNS. One part has this hook. */
   readonly api?: ApiHandler;
-  /** Stands in front of the API on TCP. At most one part has this hook, and it precedes the part `http`. */
+  /** Stands in front of the API on TCP. Parts with this hook precede the part `http`. */
   readonly aroundApi?: (handle: ApiHandler) => ApiHandler;
   /** Opens each TCP listener of the API a second time, at another address. The part with `api` has this hook. */
   listenAlso?(addressFor: (listener: HostPort) => HostPort): Promise<void>;

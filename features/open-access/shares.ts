@@ -1,6 +1,10 @@
-/** The share by which the dry run of an upgrade learns about the services of containers. */
+/** The shares by which the dry run of an upgrade learns what only agents know. */
 import * as z from "zod";
 
 /** In the report of a node: the containers whose services the finish would change. */
 export const openServicesShare = "open-services";
 export const openServicesShape = z.object({ variables: z.array(z.string()), images: z.array(z.string()) });
+
+/** In the report of a node: the addresses that have read the catalog without a token since the agent started. */
+export const openReadersShare = "open-readers";
+export const openReadersShape = z.array(z.string());

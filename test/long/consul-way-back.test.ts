@@ -55,12 +55,12 @@ test("a secondary datacenter leaves the ACLs of its federation alone", async () 
 });
 
 test("a snapshot from before the import does not empty Consul", async () => {
-  const snapshot = (action: string) => {
+  const snapshot = (...action: readonly string[]) => {
     const s1 = site.host("s1");
-    s1.run(s1.heddle("snapshot", action, join(s1.dataDir, "../early.snap")));
+    s1.run(s1.heddle("snapshot", ...action, join(s1.dataDir, "../early.snap")));
   };
-  const s1 = await switched({ acl: "off" }, async () => snapshot("save"));
-  snapshot("restore");
+  const s1 = await switched({ acl: "off" }, async () => snapshot("save", "--user-data"));
+  snapshot("restore", "--yes");
   await site.ask(s1, "PUT /v1/kv/since", "1");
   expect((await site.tryMove("switch --back")).stderr).toContain("a snapshot was restored");
   expect(await site.ask(s1, "GET /v1/kv/?keys", undefined, inConsul)).toEqual(["color"]);

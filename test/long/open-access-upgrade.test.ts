@@ -71,6 +71,12 @@ test("the finish takes the catalog from the anonymous token, and DNS keeps it", 
   expect(h1.run(h1.heddle("service", "ls"))).toContain("consul");
 });
 
+test("the dry run names a client that only asks its agent", async () => {
+  const { h1, plan } = await openAsInit();
+  h1.run(["curl", "-s", "--interface", "127.0.0.7", "127.0.0.1:8500/v1/agent/services"]);
+  await expect.poll(plan, commandPoll).toContain("127.0.0.7 on node h1");
+});
+
 test("the command of the dry run keeps the catalog open", async () => {
   const { curl, heddle, plan, finish } = await openAsInit();
   const [, commands = ""] = /first run `(.*?)`/.exec(plan()) ?? [];

@@ -139,7 +139,8 @@ export const httpPart = agentPart({
         });
     const fabric = issuer && followingAddress(issuer, underlay, client);
     const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
-    const [around = (handle: ApiHandler) => handle] = parts.earlier("aroundApi");
+    const wrappers = parts.earlier("aroundApi");
+    const around = (handle: ApiHandler) => wrappers.reduce((inner, wrap) => wrap(inner), handle);
     const listen = async (
       addressFor: (listener: HostPort) => HostPort,
       files: readonly string[],

@@ -1,10 +1,12 @@
 /**
  * The part that keeps the services of containers as the previous release has registered them, until the upgrade is finished.
- * The node reports the containers that will change then.
+ * The node reports the containers that will change then, and its clients without a token, because no server sees the
+ * requests that an agent answers itself.
  */
+import { type ApiHandler, withOpenAccess } from "../../../api/index.ts";
 import { agentPart, connectionPart, dataplanePart } from "../../../daemon/agent/index.ts";
 import type { Registrar } from "../../../plugins/index.ts";
-import { openServicesShare } from "../shares.ts";
+import { openReadersShare, openServicesShare } from "../shares.ts";
 
 /** Maximum number of names per cause in the node's report. */
 const namesMax = 20;
@@ -19,7 +21,7 @@ export interface OpenServices {
 export const openServicesPart = agentPart({
   name: "services of images",
   needs: { connection: connectionPart, dataplane: dataplanePart },
-  open({ teardown }, { connection: { fabric }, dataplane }) {
+  open({ options, teardown, startServer }, { connection: { fabric }, dataplane }) {
     const registrars: Follower[] = [];
     // An upgraded node has its cached view from the start, so only a new one lacks it.
     const isOpen = () => fabric.ready && !dataplane.view.isRaised;
@@ -31,13 +33,27 @@ export const openServicesPart = agentPart({
     });
     teardown.add("services of images", stopFollowing);
     const value: OpenServices = { isOpen, add: (registrar) => registrars.push(registrar) };
+    const readers = new Set<string>();
+    const access = {
+      get isOpen() {
+        return isOpen();
+      },
+      note(_use: unknown, client: string) {
+        if (readers.size < namesMax && !options.aclToken?.current) readers.add(client);
+      },
+    };
     return {
       value,
+      aroundApi: (handle: ApiHandler) =>
+        isOpen() && !startServer ? withOpenAccess(handle, access, true) : handle,
       report() {
         const all = isOpen() ? registrars.map((registrar) => registrar.ignoredRequests()) : [];
         const variables = all.flatMap((each) => each.variables).slice(0, namesMax);
         const images = all.flatMap((each) => each.images).slice(0, namesMax);
-        return variables.length + images.length > 0 ? { [openServicesShare]: { variables, images } } : {};
+        return {
+          ...(variables.length + images.length > 0 && { [openServicesShare]: { variables, images } }),
+          ...(isOpen() && readers.size > 0 && { [openReadersShare]: [...readers] }),
+        };
       },
     };
   },

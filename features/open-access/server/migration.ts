@@ -17,7 +17,7 @@ import {
   type RegistryReads,
 } from "../../../registry/index.ts";
 import type { Store, Write } from "../../../store/index.ts";
-import { openServicesShape, openServicesShare } from "../shares.ts";
+import { openReadersShape, openReadersShare, openServicesShape, openServicesShare } from "../shares.ts";
 import type { SeenClients } from "./seen-clients.ts";
 
 interface Fabric {
@@ -27,6 +27,7 @@ interface Fabric {
   /** Also works while ACLs are off. */
   readonly writer: AclWriter;
   readonly seen: SeenClients;
+  readonly reports: Pick<NodeReports, "share">;
   /** The rights of such a fabric's anonymous token are the operator's choice. */
   isFromConsul(): Promise<boolean>;
 }
@@ -46,12 +47,34 @@ export async function decideDnsRights(
 const isFromInit = ({ template, datacenters }: Grants["templates"][number]) =>
   template === dnsTemplate && datacenters.length === 0;
 
-export function closeOpenAccess({ store, registry, acl, writer, seen, isFromConsul }: Fabric): Migration {
+export function closeOpenAccess({
+  store,
+  registry,
+  acl,
+  writer,
+  seen,
+  reports,
+  isFromConsul,
+}: Fabric): Migration {
   /** Returns the anonymous token, if it has the rights that `heddle init` gave it. */
   const opened = async () => {
     await registry.barrier();
     const token = registry.acl.tokens.get(anonymousTokenId);
     return token?.templates.some(isFromInit) && !(await isFromConsul()) ? token : undefined;
+  };
+  const readers = async () => {
+    const ofServers = await seen.list("reads");
+    const ofAgents = registry
+      .nodes()
+      .flatMap(({ name }) =>
+        (reports.share(name, openReadersShare, openReadersShape)?.value ?? []).map(
+          (client) => `${client} on node ${name}`,
+        ),
+      );
+    return [
+      ...ofServers,
+      ...ofAgents.filter((each) => !ofServers.some((known) => known.startsWith(`${each} `))),
+    ];
   };
   const clients = (all: readonly string[]) =>
     all.length === 0 ? "No such client was seen." : `These clients were seen: ${all.join(", ")}.`;
@@ -59,7 +82,7 @@ export function closeOpenAccess({ store, registry, acl, writer, seen, isFromCons
     async plan() {
       if (!acl)
         return [
-          `Let only root's local sockets change the network and save or restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} To keep it open to every client, first restart the servers with \`--acl allow\`.`,
+          `Let only root's local sockets change the network and save or restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} Point a job that saves snapshots as root at \`unix:///run/heddle/api.sock\`. To let every client change the network, first restart the servers with \`--acl allow\`.`,
         ];
       const token = await opened();
       if (!token || acl.defaultPolicy === "allow") return [];
@@ -67,7 +90,7 @@ export function closeOpenAccess({ store, registry, acl, writer, seen, isFromCons
       if (roles.some(({ templates }) => templates.some(isFromInit))) return [];
       const names = [...roles.map(({ name }) => name), "everybody"];
       return [
-        `Take ${dnsTemplate} from the anonymous token, so that reading services and nodes by HTTP needs a token; DNS keeps its rights. ${clients(await seen.list("reads"))} \`heddle acl token create --for\` prints a token for a client. To keep the catalog open, first run \`heddle acl role create --name everybody --templated-policy builtin/dns && heddle acl token update ${shellWord(anonymousTokenId)} --role ${names.map(shellWord).join(" ")}\`.`,
+        `Take ${dnsTemplate} from the anonymous token, so that reading services and nodes by HTTP needs a token; DNS keeps its rights. ${clients(await readers())} \`heddle acl token create --for\` prints a token for a client. To keep the catalog open, first run \`heddle acl role create --name everybody --templated-policy builtin/dns && heddle acl token update ${shellWord(anonymousTokenId)} --role ${names.map(shellWord).join(" ")}\`.`,
       ];
     },
     async apply() {

@@ -39,7 +39,7 @@ export const openAccessPart = serverPart({
         },
       },
       migrations: [
-        closeOpenAccess({ store, registry, acl, writer, seen, isFromConsul }),
+        closeOpenAccess({ store, registry, acl, writer, seen, reports, isFromConsul }),
         closeOpenServices(registry, reports),
       ],
     };

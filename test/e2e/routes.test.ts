@@ -259,6 +259,8 @@ describe("--nodes", () => {
     expect(await sourceAt(far, s2.address)).toBe(far.address);
     expect(await sourceAt(behind, far.address)).toBe(behind.address);
     temporary(beside, "route", `${client.ipv4} via ${far.address}`);
+    expect(await sourceAt(beside, client.ipv4)).toBeUndefined();
+    await site.change("network update demo --routed-clients firewall");
     expect(await sourceAt(beside, client.ipv4)).toBe(beside.address);
     await site.change("route rm 10.77.0.0/16");
     expect(await sourceAt(far, behind.address)).toBe(far.address);

@@ -126,12 +126,18 @@ test("a tenant's machine enters only the tenant's networks and shared ones, on e
     for (const network of openToPhysics) await talks(host, target(network));
     await talks(jobOn(host).container, target("physics"));
     await talks(h1, jobOn(host));
-    expect(await entered(host), host.name).toEqual(inBothFamilies(openToPhysics));
   }
   await talks(jobOn(near).container, jobOn(far));
-  const refused = () => JSON.stringify(ask("flows", "--dropped"));
-  await expect.poll(refused, { interval: 500 }).toContain('"machine"');
-  expect(refused()).not.toContain("machine-source");
+  const refused = (cause: string) =>
+    (ask("flows", "--dropped") as { refusals: { rule: string; packets: number }[] }).refusals.find(
+      ({ rule }) => rule === cause,
+    )?.packets ?? 0;
+  // A probe from a new block may have arrived before the news of that block.
+  const early = refused("machine-source");
+  for (const host of [near, far])
+    expect(await entered(host), host.name).toEqual(inBothFamilies(openToPhysics));
+  await expect.poll(() => refused("machine"), { interval: 500 }).toBeGreaterThan(0);
+  expect(refused("machine-source")).toBe(early);
 });
 
 test("its paths are probed like all others, and its rules need no repair", async () => {

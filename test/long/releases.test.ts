@@ -210,7 +210,7 @@ describe("heddle upgrade finish", () => {
     await expect.poll(problems, poll).toEqual(["upgrade-unfinished"]);
     expect(finish("--dry-run")).toMatchObject({
       status: 0,
-      stdout: expect.stringMatching(/Shut out.*\n.*from 1 stored policy/),
+      stdout: expect.stringMatching(/Shut out.*from 1 stored policy/s),
     });
     expect(finish()).toMatchObject({ status: 2, stderr: expect.stringContaining("confirm with --yes") });
     for (const file of ["/dev/null", "/dev/full", "/none/file"])

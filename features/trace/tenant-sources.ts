@@ -50,6 +50,10 @@ export function tenantSources(sources: NodeSources, networks: TenantView): NodeS
     cluster: undefined,
     probesOnlyFromContainers: true,
     view: () => view,
+    applied() {
+      const state = sources.applied();
+      return state && { ...state, networks: state.networks.filter(({ name }) => networks.sees(name)) };
+    },
     // The routes of other networks stay unknown.
     routeOf(source, destination) {
       const routed = sources.routeOf?.(source, destination);

@@ -102,6 +102,13 @@ async function moveTheSwarm(): Promise<void> {
   await endStep("the move of the Swarm");
 }
 
+/** As the tutorial asks for a host that never ran Consul. */
+async function prepareLaterHost(later: PackagedHost): Promise<void> {
+  await site.run(later.host.name, "apt-get install -y ./heddle_*.deb");
+  later.write("etc/heddle/dns.token", machine("host1").sh("cat /root/dns.token"));
+  later.sh("echo 'acl-token-file: /etc/heddle/dns.token' >> /etc/heddle/heddle.yaml");
+}
+
 async function addSecondProvider(): Promise<void> {
   // Each command restarts Heddle, for the first time since it took over Consul's ports.
   await site.run("host1", `heddle init ${locationOf(machine("host1"), "home")}`);
@@ -117,9 +124,7 @@ async function addSecondProvider(): Promise<void> {
     yamlIn(section("guides/autoscaling.md", "Join at boot", { "TOKEN@HOST:8502": line })),
   );
   for (const { path, content } of userData.write_files) worker.write(path, content);
-  await site.run("spot1", "apt-get install -y ./heddle_*.deb");
-  worker.write("etc/heddle/dns.token", machine("host1").sh("cat /root/dns.token"));
-  worker.sh("echo 'acl-token-file: /etc/heddle/dns.token' >> /etc/heddle/heddle.yaml");
+  await prepareLaterHost(worker);
   await site.run("spot1", `${userData.runcmd[0]} ${locationOf(worker, "frankfurt")}`);
   site.joinSwarm(worker, "worker", machine("host1"));
   expect(worker.sh("dig +short @127.0.0.1 -p 8600 web.service.east.consul").split("\n")).toHaveLength(3);
@@ -209,6 +214,7 @@ async function expectTenantsApart(): Promise<void> {
 /** host1 is the first server, the first gateway, and the leader of the Swarm. */
 async function replaceServer(): Promise<void> {
   const spare = await site.add("host4", sites.hosting);
+  await prepareLaterHost(spare);
   const names = {
     "# on s1": "# on host2",
     "s3 at 10.77.1.12": "host1 at 198.51.100.10",

@@ -9,7 +9,6 @@ export {
 } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
 export { hiddenName, readableEntries, withReadableSentences } from "./access/hidden-services.ts";
-export { withOpenAccess } from "./access/open-access.ts";
 export { fromNode, fromNodeHeaders, fromPort, rightsAtSocket } from "./access/senders.ts";
 export { unobservedReason } from "./access/tenant-addresses.ts";
 export type { ContainerTarget, ServiceContainers } from "./access/tenant-agent.ts";
@@ -167,3 +166,6 @@ export {
   unknownFix,
 } from "./heddle/status-row.ts";
 export const loadCheckTargets = () => import("./access/check-targets.ts");
+
+/** Only an unfinished upgrade needs it. */
+export const loadOpenAccess = () => import("./access/open-access.ts");

@@ -41,7 +41,7 @@ import { encryptionPart } from "./encryption/part.ts";
 import { fabricStatusPart } from "./fabric-status/part.ts";
 import { flowLogPart } from "./flow-log/server/part.ts";
 import { kubernetesPart } from "./kubernetes/server/part.ts";
-import { podNetworkPart } from "./kubernetes/server/pod-network.ts";
+import { podNetworkPart } from "./kubernetes/server/pod-network-part.ts";
 import { leaseLengthsPart } from "./lease-lengths/part.ts";
 import { firstRightsPart } from "./open-access/server/new-fabric.ts";
 import { openAccessPart } from "./open-access/server/part.ts";

@@ -52,7 +52,7 @@ export { ImageRequests } from "./docker/registrar/image-requests.ts";
 export { isOfPodman, podmanEngineId, seenBy } from "./docker/registrar/owned.ts";
 export { markProcess } from "./docker/registrar/process-watch.ts";
 export { type EngineChange, Registrar } from "./docker/registrar/registrar.ts";
-export { Restarter, type RestarterStatus } from "./docker/restarter/restarter.ts";
+export type { Restarter, RestarterStatus } from "./docker/restarter/restarter.ts";
 export { containerName, containerNameCharsMax, isPodmanRequest, shortId } from "./endpoint/container-name.ts";
 export { containerNetworks } from "./endpoint/container-networks.ts";
 export type { AttachRequest, Endpoint, EndpointRef } from "./endpoint/endpoint.ts";
@@ -68,5 +68,6 @@ export * from "./netavark/index.ts";
 
 export const loadAccessReview = () => import("./docker/driver/access-review.ts");
 export const loadRemovalPlugin = () => import("./docker/driver/removal-plugin.ts");
+export const loadRestarter = () => import("./docker/restarter/restarter.ts");
 export const loadSwarmPlugin = () => import("./docker/driver/swarm-plugin.ts");
 export const loadPortBindings = () => import("./docker/driver/port-bindings.ts");

@@ -113,6 +113,7 @@ export {
   catalogPrefix,
   checkKey,
   clusterPoliciesPrefix,
+  committedChangeKey,
   declaredSetsPrefix,
   eventKey,
   heldNamesOf,
@@ -184,7 +185,7 @@ export {
 export { defineNodeFact, isNodeFact, nodeFactView } from "./node-facts.ts";
 export { ClusterPolicyWriter } from "./policy/cluster-policy-writer.ts";
 export { assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
-export { type CommittedChange, committedChangeKey, finishPolicyChange } from "./policy/policy-change.ts";
+export type { CommittedChange } from "./policy/policy-change.ts";
 export { PublicAddressBook } from "./public-addresses/address-book.ts";
 export type { PublicWish } from "./public-addresses/plan-claim.ts";
 export { usableAddresses } from "./public-addresses/public-facts.ts";
@@ -304,4 +305,5 @@ export { preferKey, prefersZone } from "./catalog/preference.ts";
 /** A node that has no services needs none of the rules for tenants. */
 export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;
 export { heldNameLimits } from "./tenancy/held-name-limits.ts";
+export const loadPolicyChange = () => import("./policy/policy-change.ts");
 export const loadNameHolder = () => import("./tenancy/name-holder.ts");

@@ -259,3 +259,7 @@ function pair(kind: "service" | "check", rest: string): KeyParts | undefined {
   const id = decodeSegment(rest.slice(slash + 1));
   return slash > 0 && name && id ? { kind, node: name, id } : undefined;
 }
+
+/** A change of several policies that is under way (policy/policy-change.ts). */
+export const policyChangesPrefix = "policy-changes/";
+export const committedChangeKey = `${policyChangesPrefix}committed`;

@@ -39,7 +39,7 @@ import {
 import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
-import { type Preconditions, planJoin } from "./plan-join.ts";
+import type { Preconditions } from "./plan-join.ts";
 import { returnRefused, revoked } from "./refusals.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { ServingNames } from "./serving-names.ts";
@@ -97,6 +97,7 @@ export class CertificateIssuer {
     assertCanonical(node);
     const shown = await requestedKey(request);
     const context = { store: this.#store, clock: this.#clock, limits: this.#limits, nodes: this.ephemeral };
+    const { planJoin } = await import("./plan-join.ts");
     return this.#issue(node, request, `admit node "${node}"`, () => planJoin(context, join, shown));
   }
 

@@ -3,13 +3,7 @@
  * servers, without secrets.
  */
 import { X509Certificate } from "node:crypto";
-import type {
-  AuthorityBackend,
-  AuthorityStatus,
-  JoinTokenInfo,
-  Relays,
-  TrustBackend,
-} from "../../api/index.ts";
+import type { AuthorityStatus, JoinTokenInfo, Relays, TrustBackend } from "../../api/index.ts";
 import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { knownTenant } from "../../base/tenancy/index.ts";
@@ -26,21 +20,6 @@ import {
   waitedFor,
 } from "../../control/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
-
-export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
-  return {
-    revision: async () => (await issuer.authorities.now()).modRevision,
-    onChange: (listener) => issuer.authorities.onChange(listener),
-    async authorities() {
-      const state = await issuer.authorities.state();
-      const authorities = trustedAuthorities(state).map((certificate, index) => ({
-        certificate,
-        signs: index === 0,
-      }));
-      return { fabric: state.fabric, authorities };
-    },
-  };
-}
 
 export interface TrustBackendOptions {
   readonly issuer: CertificateIssuer;

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type ComponentStatus, fromNodeHeaders } from "../../api/index.ts";
 import { addressCount, cidrContainsCidr, hostCidr } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { detach } from "../../base/defects/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
@@ -23,7 +24,8 @@ import {
   type FabricPlan,
   findEngine,
   loadAccessReview,
-  Restarter,
+  loadRestarter,
+  type Restarter,
 } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
 import { driverComponent } from "./driver-component.ts";
@@ -114,9 +116,13 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       onFailure: (error, failures) =>
         log[failures === 1 ? "info" : "debug"]({ error }, "docker: read the options of networks"),
     });
-  const restarter =
-    engine &&
-    new Restarter({
+  let restarter: Restarter | undefined;
+  let isStopped = false;
+  const findFailedStarts = async () => {
+    if (!engine) return;
+    const { Restarter } = await loadRestarter();
+    if (isStopped) return;
+    restarter ??= new Restarter({
       engine,
       isOwnNetwork: (id) => driver.journal.networks.get(id) !== undefined,
       isSwarmNetwork: (name) => dataplane.view.networks.get(name)?.swarm === true,
@@ -124,7 +130,10 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       clock,
       log: (level, message, details) => log[level](details, `docker: ${message}`),
     });
-  failedCalls.add(() => restarter?.poll());
+    restarter.poll();
+  };
+  const poll = () => detach("find containers that could not start", findFailedStarts());
+  failedCalls.add(poll);
   const ownSocket = join(runDir, dockerSocket);
   const pluginSocket = new PluginSocket({
     directory: options.pluginDir ?? defaultPluginDir,
@@ -139,19 +148,22 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     published: () => driver.published(),
     noteNames: () => driver.noteNames(),
     noteEngine() {
-      if (dataplane.view.networks.values().some(({ swarm }) => swarm)) restarter?.poll();
+      if (dataplane.view.networks.values().some(({ swarm }) => swarm)) poll();
     },
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());
       teardown.add("Docker plugin socket", () => pluginSocket.stop());
-      teardown.add("Docker restarts", () => restarter?.stop());
+      teardown.add("Docker restarts", () => {
+        isStopped = true;
+        return restarter?.stop();
+      });
       teardown.add("Docker options", () => review?.stop());
       await driver.freeDeadPorts();
       review?.start();
       await driver.listen(ownSocket);
       await pluginSocket.start();
       driver.collector.start();
-      if (driver.journal.pools.list().length > 0) restarter?.poll();
+      if (driver.journal.pools.list().length > 0) poll();
     },
     tenantProblems: ({ tenancy }) =>
       (restarter?.waiting() ?? []).map(({ name, networkIds: [id = ""] }) => ({

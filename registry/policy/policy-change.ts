@@ -28,10 +28,8 @@ import {
   type Write,
 } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
+import { committedChangeKey, policyChangesPrefix } from "../keys.ts";
 import { transaction } from "../transaction.ts";
-
-const changesPrefix = "policy-changes/";
-export const committedChangeKey = `${changesPrefix}committed`;
 
 export type PolicyWrite = Extract<Write, { op: "put" | "delete" }>;
 
@@ -92,7 +90,8 @@ export async function finishPolicyChange(store: Store): Promise<number> {
     if (!succeeded) return seen;
   }
   for (const [key, own] of Object.entries(labels)) await relabel(store, isOpen, key, own);
-  return (await store.txn(transaction([isOpen], [{ op: "deletePrefix", prefix: changesPrefix }]))).revision;
+  return (await store.txn(transaction([isOpen], [{ op: "deletePrefix", prefix: policyChangesPrefix }])))
+    .revision;
 }
 
 /** Returns the condition that the staged writes still exist. They are only deleted together, so the first one tells. */
@@ -153,5 +152,5 @@ function relabel(store: Store, isOpen: Compare, key: string, labels: Labels): Pr
 }
 
 function stagedPrefix(id: string): string {
-  return `${changesPrefix}staged/${id}/`;
+  return `${policyChangesPrefix}staged/${id}/`;
 }

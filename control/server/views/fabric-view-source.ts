@@ -17,7 +17,7 @@ import {
   clusterPoliciesPrefix,
   committedChangeKey,
   encryptionKey,
-  finishPolicyChange,
+  loadPolicyChange,
   type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
@@ -109,7 +109,7 @@ async function load(store: Store, sink: ViewSink): Promise<number> {
       sink.load(read.first, new Map(items.map((item) => [item.key, valueText(item)])));
       return read.first;
     }
-    if (isCommitted) await finishPolicyChange(store);
+    if (isCommitted) await (await loadPolicyChange()).finishPolicyChange(store);
   }
 }
 

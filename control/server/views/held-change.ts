@@ -7,7 +7,7 @@ import {
   type CommittedChange,
   clusterPoliciesPrefix,
   committedChangeKey,
-  finishPolicyChange,
+  loadPolicyChange,
   networkPoliciesPrefix,
 } from "../../../registry/index.ts";
 import { parseRecord, type Store, type StoreEvent } from "../../../store/index.ts";
@@ -62,7 +62,9 @@ export class HeldChange {
     this.#takeover?.cancel();
     this.#takeover = this.#clock.setTimer(policyChangeTakeoverMs, () => {
       // A failure is only retried here, because `heddle status` already reports a failing store.
-      finishPolicyChange(this.#store).catch(() => this.#change && this.#armTakeover());
+      loadPolicyChange()
+        .then(({ finishPolicyChange }) => finishPolicyChange(this.#store))
+        .catch(() => this.#change && this.#armTakeover());
     });
   }
 }

@@ -18,8 +18,8 @@ import {
   assertValue,
   declaredSetsPrefix,
   entriesIn,
-  finishPolicyChange,
   isNamed,
+  loadPolicyChange,
   type RegistryReads,
   type RegistryWriter,
   type RestoreAction,
@@ -56,7 +56,7 @@ export async function restoreUserData(
   const { store, registry, pools } = options;
   const saved = entriesIn(selectRecords(records, selection));
   // The plan must not see half of a large change of policies.
-  await finishPolicyChange(store);
+  await (await loadPolicyChange()).finishPolicyChange(store);
   await registry.barrier();
   const networks = new Set((await pools.networks()).map(({ name }) => name));
   const sets = entriesIn((await store.range(declaredSetsPrefix)).items);

@@ -21,13 +21,13 @@ import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { limitedClientsRows } from "../../process/status/limited-clients.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
+import { authorityBackend, lazyTrustBackend } from "../authority-backend.ts";
 import { logControl } from "../control-log.ts";
 import { evictionFrom } from "../ephemeral-sweep.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { restoredLately } from "../restored-lately.ts";
 import { serverPart } from "../server-part.ts";
-import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { levelPart } from "./level.ts";
 import { questionsPart } from "./questions.ts";
 import { settingsPart } from "./settings.ts";
@@ -39,7 +39,7 @@ export const issuerPart = serverPart({
   needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
   open({ clock, parts }, { storage: { store }, catalog: { registry, writer }, watch }) {
     const issuer = new CertificateIssuer({ store, clock, evict: evictionFrom(registry, clock) });
-    const trust = trustBackend({
+    const trust = lazyTrustBackend({
       issuer,
       registry,
       writer,

@@ -4,12 +4,9 @@
  * Pods of a previous plugin may still run in the same range. Such a plugin gives this host a route to each node's subnet, so
  * a new pool excludes the parts that this host uses. No new pod then gets the address of an old one.
  */
-import { problemRows } from "../../../api/index.ts";
 import { type Cidr, cidrContainsCidr, cidrFirst, cidrFromIp, cidrPrefix } from "../../../base/addr/index.ts";
-import { describeFault, type Fault, isFabricError } from "../../../base/errors/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
+import { type Fault, isFabricError } from "../../../base/errors/index.ts";
 import type { Log, PodNetwork } from "../../../daemon/process/index.ts";
-import { poolsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 import { usedRanges } from "../../../host/index.ts";
 import {
   defaultBlockPrefix,
@@ -31,17 +28,6 @@ export interface PodNetworkOptions {
   /** Default: the ranges used by this host. */
   readonly used?: () => readonly UsedRange[];
 }
-
-export const podNetworkPart = serverPart({
-  name: "pod network",
-  needs: { storage: storePart, plan: poolsPart },
-  async open({ options: { podNetwork: desired }, log }, { storage: { store }, plan: { pools } }) {
-    const fault = desired && (await ensurePodNetwork({ store, pools, desired, log }));
-    if (fault === undefined) return {};
-    log.warn({}, describeFault(fault));
-    return { status: () => problemRows("pod network", [problemOfFault("pod-network-refused", fault)]) };
-  },
-});
 
 /**
  * Creates the network, or adds the pools that it lacks. Returns a description of the settings that cannot be applied.

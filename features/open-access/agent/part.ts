@@ -3,7 +3,7 @@
  * The node reports the containers that will change then, and its clients without a token, because no server sees the
  * requests that an agent answers itself.
  */
-import { type ApiHandler, withOpenAccess } from "../../../api/index.ts";
+import { type ApiHandler, loadOpenAccess } from "../../../api/index.ts";
 import { agentPart, connectionPart, dataplanePart } from "../../../daemon/agent/index.ts";
 import type { Registrar } from "../../../plugins/index.ts";
 import { openReadersShare, openServicesShare } from "../shares.ts";
@@ -21,7 +21,7 @@ export interface OpenServices {
 export const openServicesPart = agentPart({
   name: "services of images",
   needs: { connection: connectionPart, dataplane: dataplanePart },
-  open({ options, teardown, startServer }, { connection: { fabric }, dataplane }) {
+  async open({ options, teardown, startServer }, { connection: { fabric }, dataplane }) {
     const registrars: Follower[] = [];
     // An upgraded node has its cached view from the start, so only a new one lacks it.
     const isOpen = () => fabric.ready && !dataplane.view.isRaised;
@@ -33,6 +33,7 @@ export const openServicesPart = agentPart({
     });
     teardown.add("services of images", stopFollowing);
     const value: OpenServices = { isOpen, add: (registrar) => registrars.push(registrar) };
+    const watcher = isOpen() && !startServer ? await loadOpenAccess() : undefined;
     const readers = new Set<string>();
     const access = {
       get isOpen() {
@@ -44,8 +45,7 @@ export const openServicesPart = agentPart({
     };
     return {
       value,
-      aroundApi: (handle: ApiHandler) =>
-        isOpen() && !startServer ? withOpenAccess(handle, access, true) : handle,
+      aroundApi: (handle: ApiHandler) => watcher?.withOpenAccess(handle, access, true) ?? handle,
       report() {
         const all = isOpen() ? registrars.map((registrar) => registrar.ignoredRequests()) : [];
         const variables = all.flatMap((each) => each.variables).slice(0, namesMax);

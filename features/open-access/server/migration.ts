@@ -10,14 +10,13 @@ import type { Migration, NodeReports } from "../../../daemon/server/index.ts";
 import {
   type AclWriter,
   anonymousTokenId,
-  type DnsRights,
-  dnsRightsKey,
   dnsTemplate,
   type Grants,
   type RegistryReads,
 } from "../../../registry/index.ts";
-import type { Store, Write } from "../../../store/index.ts";
+import type { Store } from "../../../store/index.ts";
 import { openReadersShape, openReadersShare, openServicesShape, openServicesShare } from "../shares.ts";
+import { decideDnsRights } from "./new-fabric.ts";
 import type { SeenClients } from "./seen-clients.ts";
 
 interface Fabric {
@@ -30,18 +29,6 @@ interface Fabric {
   readonly reports: Pick<NodeReports, "share">;
   /** The rights of such a fabric's anonymous token are the operator's choice. */
   isFromConsul(): Promise<boolean>;
-}
-
-/** The first decision stays, and only that one makes the further writes. @throws STORE_UNAVAILABLE */
-export async function decideDnsRights(
-  store: Store,
-  rights: DnsRights,
-  further: readonly Write[] = [],
-): Promise<void> {
-  await store.txn({
-    compare: [{ key: dnsRightsKey, exists: false }],
-    success: [{ op: "put", key: dnsRightsKey, value: Buffer.from(rights) }, ...further],
-  });
 }
 
 const isFromInit = ({ template, datacenters }: Grants["templates"][number]) =>

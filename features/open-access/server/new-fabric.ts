@@ -5,11 +5,10 @@
  */
 import { existsSync } from "node:fs";
 import { aclModeKey, levelPart, registryPart, serverPart, storePart } from "../../../daemon/server/index.ts";
-import { bootstrapKey, dnsRightsKey } from "../../../registry/index.ts";
-import { readKeys, type Write } from "../../../store/index.ts";
+import { bootstrapKey, type DnsRights, dnsRightsKey } from "../../../registry/index.ts";
+import { readKeys, type Store, type Write } from "../../../store/index.ts";
 import { movePaths } from "../../consul-move/host/places.ts";
 import { moveKey } from "../../consul-move/server/keys.ts";
-import { decideDnsRights } from "./migration.ts";
 
 export const firstRightsPart = serverPart({
   name: "first rights",
@@ -28,6 +27,18 @@ export const firstRightsPart = serverPart({
     return { value: { isFromConsul } };
   },
 });
+
+/** The first decision stays, and only that one makes the further writes. @throws STORE_UNAVAILABLE */
+export async function decideDnsRights(
+  store: Store,
+  rights: DnsRights,
+  further: readonly Write[] = [],
+): Promise<void> {
+  await store.txn({
+    compare: [{ key: dnsRightsKey, exists: false }],
+    success: [{ op: "put", key: dnsRightsKey, value: Buffer.from(rights) }, ...further],
+  });
+}
 
 /** Without a first token, the bootstrap is closed, because any process of a node could call it. */
 function denial(hasFirstToken: boolean): readonly Write[] {

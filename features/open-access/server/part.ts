@@ -10,7 +10,6 @@ import {
   storePart,
 } from "../../../daemon/server/index.ts";
 import { AclWriter } from "../../../registry/index.ts";
-import { closeOpenAccess, closeOpenServices } from "./migration.ts";
 import { firstRightsPart } from "./new-fabric.ts";
 import { SeenClients } from "./seen-clients.ts";
 
@@ -29,6 +28,13 @@ export const openAccessPart = serverPart({
   ) {
     const seen = new SeenClients(store, clock, log);
     const writer = new AclWriter({ store, registry, clock });
+    const steps = async () => {
+      const { closeOpenAccess, closeOpenServices } = await import("./migration.ts");
+      return [
+        closeOpenAccess({ store, registry, acl, writer, seen, reports, isFromConsul }),
+        closeOpenServices(registry, reports),
+      ];
+    };
     return {
       backends: {
         openAccess: {
@@ -39,8 +45,12 @@ export const openAccessPart = serverPart({
         },
       },
       migrations: [
-        closeOpenAccess({ store, registry, acl, writer, seen, reports, isFromConsul }),
-        closeOpenServices(registry, reports),
+        {
+          plan: async () => (await Promise.all((await steps()).map((step) => step.plan()))).flat(),
+          async apply() {
+            for (const step of await steps()) await step.apply();
+          },
+        },
       ],
     };
   },

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import type { Machine, Place } from "./machine.ts";
 import type { Survey, View } from "./observer.ts";
-import { names, records, servers } from "./outside.ts";
+import { names, records, servers, standIns } from "./outside.ts";
 
 export interface Expectation {
   /** Results that the view from the plain host must have, so that no comparison passes because nothing works. */
@@ -16,6 +16,8 @@ export interface Expectation {
 export type Reference = (place: Place) => Machine;
 
 const everything = { servers: [...servers[4], ...servers[6]], names, records };
+/** Heddle's networks deny these. DNS at the same address stays open. */
+const metadataCalls = ["tcp", "udp", "large udp"].map((way) => `${way} ${standIns.linkLocal}`);
 
 /** Returns the results of a host that the outside sees with these addresses. */
 export function seenAs(ipv4: string, ipv6: string): View {
@@ -44,6 +46,8 @@ async function differences(
   const differing = views.flatMap(({ place, plain, others }) =>
     Object.keys(nodes).flatMap((node, i) =>
       Object.entries(others[i] ?? {}).flatMap(([key, value]) => {
+        if (place === "own network" && metadataCalls.includes(key))
+          return value === "none" ? [] : `${node}, ${place}, ${key}: ${value} instead of none`;
         // A container may reach what its host reaches, also where Docker's bridge does not.
         const isBetter = plain[key] === "none" && value === host[key];
         return value === plain[key] || isBetter

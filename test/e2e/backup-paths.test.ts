@@ -73,7 +73,7 @@ beforeAll(async () => {
   await fabric.startServer();
   await fabric.startAgent(node);
   const own = "mkfifo pipe; mknod null c 1 3; mknod zero c 1 5; mknod full c 1 7; ln -s /proc/self/fd fd";
-  expect(sh(`${own}; ln -s fd/0 stdin; ln -s fd/1 stdout; $heddle save user`).stderr).toBe("");
+  expect(sh(`${own}; ln -s fd/0 stdin; ln -s fd/1 stdout; $heddle save --user-data user`).stderr).toBe("");
 });
 afterAll(async () => {
   await lab?.dispose();
@@ -131,9 +131,9 @@ test("a null device stays, and its backup does not count", () => {
 });
 
 test.each([
-  "cat user >pipe & $heddle restore pipe",
-  "$heddle restore <(cat user)",
-  "cat user | $heddle restore stdin",
+  "cat user >pipe & $heddle restore --yes pipe",
+  "$heddle restore --yes <(cat user)",
+  "cat user | $heddle restore --yes stdin",
   "$heddle restore stdin --key color <user",
 ])("a restore works as `%s`", (line) => {
   onServer("kv", "put", "color", "red");

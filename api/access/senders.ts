@@ -2,8 +2,8 @@
  * The rights of a request by its sender. A token that is sent applies. A request without one has more rights if it comes
  * from a node itself, which is root at a local socket or the agent, than if it comes from a TCP port.
  *
- * Always holds: only a process of Heddle sets the header that marks such a request. Each TCP listener removes it, and a
- * server ignores it in the requests of a tenant's machine.
+ * A header marks such a request, and clients cannot forge it: each TCP listener removes it, and a server ignores it in
+ * requests from a tenant's machine.
  */
 import { isFabricError } from "../../base/errors/index.ts";
 import { allRights, Rights, rightsWithoutAcls } from "../../registry/index.ts";

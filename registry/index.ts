@@ -302,6 +302,8 @@ export const loadClusterPolicyWriter = async () =>
   (await import("./policy/cluster-policy-writer.ts")).ClusterPolicyWriter;
 export { preferKey, prefersZone } from "./catalog/preference.ts";
 
+export const loadOpenSettingOf = async () => (await import("./tenancy/traefik-tags.ts")).openSettingOf;
+
 /** A node that has no services needs none of the rules for tenants. */
 export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;
 export { heldNameLimits } from "./tenancy/held-name-limits.ts";

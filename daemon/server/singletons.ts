@@ -130,8 +130,8 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const holdNames = () => {
     if (names || registry.tenancy.isEmpty) return;
     const onFailure = failed("record the names of a tenant");
-    names = loadNameHolder().then(({ NameHolder, serviceNames, hostNames }) => {
-      const holders = [serviceNames, hostNames].map(
+    names = loadNameHolder().then(({ NameHolder, serviceNames, traefikNames }) => {
+      const holders = [serviceNames, traefikNames].map(
         (kind) => new NameHolder({ store, registry, clock, ages, onFailure }, kind),
       );
       return {

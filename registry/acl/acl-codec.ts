@@ -4,12 +4,13 @@
  */
 import * as z from "zod";
 import { tenantsPrefix } from "../../base/tenancy/index.ts";
+import { levelKey } from "../../store/index.ts";
 import { type AclKind, type AclRecords, bindTypes } from "./acl-model.ts";
 
 /** Exists once the first token was created. */
 export const bootstrapKey = "acl/bootstrap";
 
-/** The host names that tenants hold (tenancy/route-hosts.ts). */
+/** The names of Traefik that tenants hold (tenancy/traefik-tags.ts). */
 export const heldHostsPrefix = "tenant-hosts/";
 
 /** Holds the rights of DNS on a node without a token. A missing key means `anonymous`. */
@@ -42,6 +43,7 @@ export const layouts: { readonly [Kind in AclKind]: Layout<AclRecords[Kind]> } =
 export const aclPrefixes = [
   bootstrapKey,
   dnsRightsKey,
+  levelKey,
   tenantsPrefix,
   heldHostsPrefix,
   ...Object.values(layouts).map(({ prefix }) => prefix),

@@ -1,7 +1,7 @@
 /** Stored and built-in ACL records in memory, by id and by name or secret. */
 
 import { readTenant, type Tenants, tenantsPrefix } from "../../base/tenancy/index.ts";
-import type { StoreItem } from "../../store/index.ts";
+import { levelIn, levelKey, levels, type StoreItem } from "../../store/index.ts";
 import { bootstrapKey, decodeAcl, dnsRightsKey, layouts, recordKey } from "./acl-codec.ts";
 import { type AclEntry, type AclKind, anonymousToken, builtinPolicies } from "./acl-model.ts";
 
@@ -22,6 +22,8 @@ export interface AclReads extends AclTables {
   readonly isBootstrapped: boolean;
   /** Whether DNS has the rights of `builtin/dns` without a token. */
   readonly hasDnsOwnRights: boolean;
+  /** Whether the fabric is at the level of this release (store/level.ts). */
+  readonly isRaised: boolean;
   /** The same object until a tenant changes. */
   readonly tenants: Tenants;
   /** Returns the revision of the record with this store key; 0 if there is none. */
@@ -35,6 +37,7 @@ export class AclState implements AclReads {
   readonly authMethods = new AclTable("authMethods");
   readonly bindingRules = new AclTable("bindingRules");
   hasDnsOwnRights = false;
+  isRaised = false;
   /** Revisions by store key. */
   readonly #stored = new Map<string, number>();
   readonly #mark: () => void;
@@ -63,6 +66,7 @@ export class AclState implements AclReads {
     if (tenant) this.#tenants = new Map(this.#tenants).set(tenant.name, tenant);
     if (this.#tableOf(item.key)?.put(item) === false) return false;
     if (item.key === dnsRightsKey) this.hasDnsOwnRights = Buffer.from(item.value).toString() === "own";
+    if (item.key === levelKey) this.isRaised = levelIn(item.value) >= levels.own;
     this.#stored.set(item.key, item.modRevision);
     this.#changed();
     return true;
@@ -72,6 +76,7 @@ export class AclState implements AclReads {
     if (!this.#stored.delete(key)) return;
     this.#tableOf(key)?.delete(key);
     if (key === dnsRightsKey) this.hasDnsOwnRights = false;
+    if (key === levelKey) this.isRaised = false;
     if (key.startsWith(tenantsPrefix))
       this.#tenants = new Map([...this.#tenants].filter(([name]) => tenantsPrefix + name !== key));
     this.#changed();

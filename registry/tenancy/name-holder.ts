@@ -1,7 +1,7 @@
 /**
  * Records the names of services that each tenant has, and keeps each for a holding time after its last instance. DNS then does not
- * send the tenant's clients to the operator's service of the same name during a deployment. A second instance holds the host names of
- * route-hosts.ts. Runs on one server per store at a time (daemon/server/singletons.ts).
+ * send the tenant's clients to the operator's service of the same name during a deployment. A second instance holds the names of
+ * traefik-tags.ts. Runs on one server per store at a time (daemon/server/singletons.ts).
  *
  * A record is written at the first instance, so it exists when the last one goes, whether or not a server runs this work then.
  * A sweep marks the records without an instance, and the holding time counts from the revision of that mark, in running time.
@@ -17,7 +17,7 @@ import { heldHostsPrefix } from "../acl/acl-codec.ts";
 import { heldNamesPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { heldNameLimits } from "./held-name-limits.ts";
-import { hostsOf, hostsOfOwner } from "./route-hosts.ts";
+import { claimsOf, claimsOfOwner } from "./traefik-tags.ts";
 
 type Catalog = Pick<RegistryReads, "tenancy" | "onChange" | "serviceNames" | "hasInstance" | "service">;
 
@@ -38,12 +38,12 @@ export const serviceNames: NameKind = {
   usedBy: (registry) => (name) => hasInstance(registry, name),
 };
 
-export const hostNames: NameKind = {
+export const traefikNames: NameKind = {
   prefix: heldHostsPrefix,
-  namesOf: (registry, name) => registry.service(name).flatMap(({ service }) => hostsOf(service)),
+  namesOf: (registry, name) => registry.service(name).flatMap(({ service }) => claimsOf(service)),
   usedBy(registry, tenant) {
-    const hosts = hostsOfOwner(registry, (owner) => owner === tenant);
-    return (name) => hosts.has(name);
+    const claims = claimsOfOwner(registry, (owner) => owner === tenant);
+    return (name) => claims.has(name);
   },
 };
 

@@ -12,8 +12,8 @@ import type { CheckRecord, ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { offsetsIn, serviceAddressesMax } from "../service-addresses/address-plan.ts";
 import { asksForAddress, asksForPublicAddress } from "../service-addresses/balanced-service.ts";
-import { assertOwnHosts } from "./route-hosts.ts";
 import { assertExternalCheck, assertServiceOfTenant } from "./tenant-services.ts";
+import { assertOwnRoutes } from "./traefik-tags.ts";
 
 type Place = Pick<ServiceRecord, "node" | "id">;
 type Instances = Map<string, ServiceRecord>;
@@ -31,12 +31,12 @@ export class ServiceQuotas {
     this.#removed = new Set(removed.map(keyOf));
   }
 
-  /** A refused instance is not counted. @throws TENANT_QUOTA, TENANT_BOUNDARY for the host name of another owner */
+  /** A refused instance is not counted. @throws TENANT_QUOTA, TENANT_BOUNDARY for its tags for Traefik */
   take(service: ServiceRecord): void {
     const { tenancy } = this.#registry;
     const tenant = tenancy.tenants.get(tenancy.ofName(service.name) ?? "");
+    assertOwnRoutes(this.#registry, tenant, service);
     if (!tenant) return;
-    assertOwnHosts(this.#registry, tenant, service);
     const key = keyOf(service);
     const stored = this.#removed.has(key)
       ? undefined

@@ -88,6 +88,12 @@ export const tenantsPart = serverPart({
     return {
       value: directory,
       operations: async () => (await import("./routes.ts")).tenantOperations(directory, tokens),
+      migrations: [
+        {
+          plan: async () => (await import("./open-routers.ts")).closeOpenRouters(api).plan(),
+          apply: async () => (await import("./open-routers.ts")).closeOpenRouters(api).apply(),
+        },
+      ],
       status() {
         const { tenants, lost } = registry.tenancy;
         const ofPolicies = [...tenants.keys()]

@@ -23,8 +23,8 @@ export interface HealthRunnerOptions {
   readonly enableScripts?: boolean;
   /** Allows only the scripts of checks with `isFromFile`. Default false. */
   readonly enableLocalScripts?: boolean | undefined;
-  /** A user other than root who runs the scripts. Default: that of this process. */
-  readonly scriptUser?: string | undefined;
+  /** Returns a user other than root who runs the scripts now. Default: that of this process. */
+  readonly scriptUser?: () => string | undefined;
   /** The source for aliases. Without it, aliases are refused. */
   readonly aliases?: AliasSource;
   /** The container engine of this node. Without it, checks in containers are refused. */
@@ -139,7 +139,7 @@ export class HealthRunner {
 
   /** The advice names the narrower option, because the other one gives the node to every client that may register a service. */
   #assertMayRunProgram({ id, isFromFile, probe }: Check): void {
-    const { scriptUser } = this.#environment;
+    const scriptUser = this.#environment.scriptUser?.();
     if (scriptUser !== undefined && probe.kind === "exec")
       throw new FabricError(
         "HEALTH_SCRIPTS_DISABLED",

@@ -32,7 +32,7 @@ export interface CheckEnvironment {
   readonly scriptSlots: Slots;
   readonly aliases: AliasSource;
   readonly exec: ContainerExec | undefined;
-  readonly scriptUser: string | undefined;
+  readonly scriptUser: (() => string | undefined) | undefined;
 }
 
 /** The state of a check that ran before a restart. */
@@ -155,7 +155,8 @@ export class RunningCheck {
 
   async #runOnce(probe: TimedProbe): Promise<void> {
     if (this.#isStopped) return;
-    const { clock, limits, exec, scriptUser } = this.#environment;
+    const { clock, limits, exec } = this.#environment;
+    const scriptUser = this.#environment.scriptUser?.();
     const startedMs = clock.monotonicMs();
     const timeoutMs = probe.timeoutMs ?? (isProgram(probe) ? scriptTimeoutMs : probeTimeoutMs);
     const running = new AbortController();

@@ -10,12 +10,15 @@ import { testDirectory } from "../fixtures/directory.ts";
 
 const nobody = 65_534;
 
-async function start(owner: number, scriptUser: string | undefined) {
+async function start(owner: number, scriptUser: string | undefined, { isFolderLate = false } = {}) {
   const servicesDir = join(testDirectory(), "services");
-  mkdirSync(servicesDir);
-  chownSync(servicesDir, owner, owner);
-  const check = { id: "who", name: "who", args: ["sh", "-c", "id; env"], interval: "1s" };
-  writeFileSync(join(servicesDir, "who.json"), JSON.stringify({ check }));
+  const createFolder = () => {
+    mkdirSync(servicesDir);
+    chownSync(servicesDir, owner, owner);
+    const check = { id: "who", name: "who", args: ["sh", "-c", "id; env"], interval: "1s" };
+    writeFileSync(join(servicesDir, "who.json"), JSON.stringify({ check }));
+  };
+  if (!isFolderLate) createFolder();
   const ignore = () => undefined;
   const opened = await openRegistrations({
     node: "n1",
@@ -30,6 +33,7 @@ async function start(owner: number, scriptUser: string | undefined) {
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   });
   onTestFinished(() => opened.close());
+  if (isFolderLate) createFolder();
   const record = () => opened.state.check("who")?.record;
   await expect.poll(() => record()?.output, { timeout: deadlineMs }).toBeTruthy();
   return { ...opened, ...record() };
@@ -45,6 +49,10 @@ test.each([
     status: "passing",
     output: expect.stringMatching(identity),
   });
+});
+
+test("a folder that another user gets after the agent's start runs no script as root", async () => {
+  expect((await start(nobody, undefined, { isFolderLate: true })).output).toMatch(/^uid=65534\(/);
 });
 
 test("another user gets neither the agent's variables nor its access to Docker", async () => {

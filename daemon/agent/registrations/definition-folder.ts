@@ -7,6 +7,7 @@
  * that was deleted while the agent was stopped is noticed at the next start.
  */
 
+import { stat } from "node:fs/promises";
 import { type AgentBackend, type ComponentStatus, locatedError, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
@@ -45,6 +46,8 @@ export interface DefinitionFolderOptions {
 }
 
 export class DefinitionFolder {
+  /** The user who owned the folder when it was last read, and who can thus choose the programs of checks. */
+  ownerUid: number | undefined;
   readonly #options: DefinitionFolderOptions;
   readonly #queue = new KeyedQueue();
   #origins: Origins;
@@ -64,7 +67,9 @@ export class DefinitionFolder {
   /** Reads from the journal which registrations come from files. */
   static async load(options: DefinitionFolderOptions): Promise<DefinitionFolder> {
     const stored = await readJson<readonly (readonly [Subject, Origin])[]>(options.store, originsKey);
-    return new DefinitionFolder(options, new Map(stored));
+    const folder = new DefinitionFolder(options, new Map(stored));
+    await folder.#readOwner();
+    return folder;
   }
 
   private constructor(options: DefinitionFolderOptions, origins: Origins) {
@@ -153,6 +158,11 @@ export class DefinitionFolder {
     else if (this.#isBlocked && this.#isStale) await this.#queue.run("", () => this.#apply(false));
   }
 
+  /** A folder that is gone keeps its owner, because its checks may still run. */
+  async #readOwner(): Promise<void> {
+    this.ownerUid = (await stat(this.#options.folder).catch(() => undefined))?.uid ?? this.ownerUid;
+  }
+
   #readAll(): Promise<void> {
     return this.#queue.run("", async () => {
       const { folder } = this.#options;
@@ -160,6 +170,7 @@ export class DefinitionFolder {
         // Taken before the files are read, so that a later change is seen.
         this.#read = await signatureOf(folder).catch(String);
         const files = await readFolder(folder, this.#options.limits, this.#options.consulNamespace);
+        await this.#readOwner();
         this.#reportSettings(files);
         this.#reportWarnings(files);
         this.#files = files;

@@ -26,7 +26,6 @@ import { aliasSource } from "./aliases.ts";
 import { defendedRegistrations } from "./defended-registrations.ts";
 import { DefinitionFolder } from "./definition-folder.ts";
 import type { Subject } from "./plan-definitions.ts";
-import { scriptUserOf } from "./script-user.ts";
 
 export interface RegistrationsOptions {
   readonly limits?: ProcessLimits["registrations"];
@@ -93,13 +92,17 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     sink,
     enableScripts,
     enableLocalScripts: options.enableLocalScripts,
-    scriptUser: scriptUserOf(options.scriptUser, servicesDir),
+    // The owner of the definition files chooses their programs, and must not become root by that.
+    scriptUser() {
+      const user = options.scriptUser ?? files?.ownerUid?.toString();
+      return !user || ["root", "0", String(process.getuid?.())].includes(user) ? undefined : user;
+    },
     // Stored checks keep running after the limit was lowered; the state refuses new ones.
     limits: { checksMax: Math.max(limits.checksMax ?? healthLimits.checksMax, state.checks().length) },
     aliases: aliasSource({ node, state, clock, ask }),
     ...(exec && { exec }),
   });
-  const files =
+  const files: DefinitionFolder | undefined =
     servicesDir === undefined
       ? undefined
       : await DefinitionFolder.load({

@@ -24,10 +24,10 @@ export function withOpenAccess(handle: ApiHandler, access: OpenAccess, hasAcls: 
   // A refused request has had no effect, and its upload is still unread.
   const changing: ApiHandler = async (request) => {
     const response = await handle(request);
-    if (response.status !== 403 || !String(response.body).includes("without ACLs, only root"))
-      return response;
-    note("changes", request);
-    return handle(fromNode(request));
+    if (response.status !== 403) return response;
+    const asRoot = await handle(fromNode(request));
+    if (asRoot.status !== 403) note("changes", request);
+    return asRoot;
   };
   const open = hasAcls ? reading : changing;
   return (request) => (access.isOpen ? open : handle)(request);

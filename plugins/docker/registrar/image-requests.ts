@@ -17,7 +17,7 @@ export class ImageRequests {
   readonly #engine: Pick<EngineClient, "read">;
   readonly #journal: Store;
   readonly #key: string;
-  #known: Promise<Map<string, readonly string[]>> | undefined;
+  #known: Map<string, readonly string[]> | undefined;
 
   constructor(engine: Pick<EngineClient, "read">, journal: Store, name: "docker" | "podman") {
     this.#engine = engine;
@@ -27,10 +27,9 @@ export class ImageRequests {
 
   /** Returns the digests of requests.ts; undefined for an image that was never seen. @throws DOCKER_ENGINE_* */
   async of(image: string, signal?: AbortSignal): Promise<readonly string[] | undefined> {
-    this.#known ??= readKeys(this.#journal, [this.#key]).then(
-      ([item]) => new Map(item && parseRecord<Entries>(item)),
-    );
-    const known = await this.#known;
+    const [item] = this.#known ? [] : await readKeys(this.#journal, [this.#key]);
+    this.#known ??= new Map(item && parseRecord<Entries>(item));
+    const known = this.#known;
     const kept = known.get(image);
     if (kept) {
       known.delete(image);

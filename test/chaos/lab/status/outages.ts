@@ -68,7 +68,7 @@ class Outages {
         harmless("weather", "servers"),
       ],
       planned("quorum", "etcd"),
-      [this.#hiddenNames()],
+      [this.#newAcls()],
     ];
   }
 
@@ -216,14 +216,15 @@ class Outages {
     };
   }
 
-  /** The operator switches on `--acl deny`, and forgets the agents' tokens. */
-  #hiddenNames(): Outage {
+  /** The operator switches on `--acl deny`, and gives the agents no tokens. DNS has rights of its own, so no name is lost. */
+  #newAcls(): Outage {
     return {
-      title: "ACLs hide names",
+      title: "ACLs are switched on",
       begin: () => this.#rig.restartServers({ hasAcls: true }),
       end: () => this.#rig.restartServers({ hasAcls: false }),
-      causes: ({ kind }) => (kind === "names" ? [["names"]] : []),
-      entails: [["names"], ["server"]],
+      causes: () => [],
+      entails: [["server"]],
+      isHarmless: true,
       endsSessions: true,
     };
   }

@@ -124,6 +124,10 @@ export function cidrContains(cidr: Cidr, ip: Ip): boolean {
   return sharesPrefix(cidrFirst(cidr), ip, cidrPrefix(cidr));
 }
 
+export function isWithin(ranges: readonly Cidr[], ip: Ip): boolean {
+  return ranges.some((range) => cidrContains(range, ip));
+}
+
 export function cidrContainsCidr(outer: Cidr, inner: Cidr): boolean {
   return cidrPrefix(outer) <= cidrPrefix(inner) && cidrContains(outer, cidrFirst(inner));
 }

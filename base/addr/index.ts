@@ -16,6 +16,7 @@ export {
   cidrOverlaps,
   cidrPrefix,
   hostCidr,
+  isWithin,
   parseCidr,
   parseIpWithPrefix,
   subnetAt,

@@ -5,11 +5,14 @@
  * Each node judges its own conntrack table, because other nodes see a container on one of its bridges as the node itself.
  */
 import * as z from "zod";
-import { type Cidr, cidrContains, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, type Ip, isIp, isWithin, parseIp } from "../../base/addr/index.ts";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { metadataRanges, type NetworkRecord } from "../../ipam/index.ts";
 import { type Connection, hasPorts } from "../../kernel/index.ts";
 import { dnsPort, isAdvertised, isGateway } from "../../overlay/index.ts";
+
+/** Destinations that a node reports for one way of one network. A busy way must not displace the others. */
+export const examplesMax = 32;
 
 export const closingQuestion = { kind: "closing-flows" } as const;
 
@@ -75,8 +78,4 @@ export function closingFlowOf(connection: Connection, facts: ClosingFacts): Clos
   if (!network || !way || !closingWays(network).includes(way)) return undefined;
   const port = hasPorts(protocol) ? `${destinationPort}/${protocol}` : protocol;
   return { network: network.name, way, from: source, to: destination, port };
-}
-
-function isWithin(ranges: readonly Cidr[], ip: Ip): boolean {
-  return ranges.some((range) => cidrContains(range, ip));
 }

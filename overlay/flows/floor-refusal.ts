@@ -1,11 +1,10 @@
 /** The rules of nft/denied.ts and nft/tenant-floor.ts as a function, for open flows and for traces. Pure. */
-import { type Cidr, cidrContains, type Ip } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, type Ip, isWithin } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
 import { dnsPort, neverDenied } from "../nft/denied.ts";
 import type { FloorInput } from "../nft/tenant-floor.ts";
-import { isWithin } from "./stale-flow.ts";
 
 interface Connection {
   readonly protocol: Flow["protocol"];

@@ -1,8 +1,8 @@
 /** The flows that a purge removes. Without this, conntrack would go on translating packets to containers that are gone. */
-import type { Cidr, Ip } from "../../base/addr/index.ts";
+import { type Cidr, type Ip, isWithin } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { hasAddress, isWithin } from "./stale-flow.ts";
+import { hasAddress } from "./stale-flow.ts";
 
 /** Deletes all flows of the node's fabric addresses and of service addresses. The rules must be gone already. */
 export async function purgeFlows(

@@ -9,7 +9,7 @@
  * Every other flow is kept. Other programs, such as `portmap` and kube-proxy, also translate to containers, so an unknown
  * translation is no reason to delete a flow.
  */
-import { type Cidr, cidrContains, familyOf, type Ip, isLoopback } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, familyOf, type Ip, isLoopback, isWithin } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import type { ServiceAddress } from "../service-addresses/service-address.ts";
@@ -74,10 +74,6 @@ export function isStale(flow: Flow, facts: FlowFacts): boolean {
 /** True if the client, the server or the translated source has one of these addresses. */
 export function hasAddress({ original, reply }: Flow, addresses: ReadonlySet<Ip>): boolean {
   return addresses.has(original.source) || addresses.has(reply.source) || addresses.has(reply.destination);
-}
-
-export function isWithin(ranges: readonly Cidr[], ip: Ip): boolean {
-  return ranges.some((range) => cidrContains(range, ip));
 }
 
 /** An unanswered handshake is no connection yet: its next attempt may go elsewhere. SCTP answers with ABORT, too. */

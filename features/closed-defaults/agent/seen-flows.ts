@@ -4,10 +4,8 @@ import type { Dataplane } from "../../../daemon/agent/index.ts";
 import { type Connection, hasPorts, type Kernel } from "../../../kernel/index.ts";
 import { loadFloorRefusal, type NodeDesired } from "../../../overlay/index.ts";
 import { inLikelyDirection } from "../../flow-log/agent/picked-up.ts";
-import { type ClosingFlow, closingFlowOf } from "../closing-flows.ts";
+import { type ClosingFlow, closingFlowOf, examplesMax } from "../closing-flows.ts";
 
-/** Destinations that a node reports for one way of one network. A busy way must not displace the others. */
-const examplesMax = 32;
 /** Keeps the answer below `answerMaxBytes` of the servers. */
 const flowsMax = 1000;
 

@@ -3,7 +3,7 @@ import { hostCidr } from "../../../base/addr/index.ts";
 import { count, parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { Reply } from "../../../daemon/server/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import { closingAnswer, closingQuestion, closingWays, type Way } from "../closing-flows.ts";
+import { closingAnswer, closingQuestion, closingWays, examplesMax, type Way } from "../closing-flows.ts";
 
 interface Words {
   readonly closes: string;
@@ -50,19 +50,21 @@ export async function closingSteps(
   const silent = answers.flatMap(({ node, flows }) => (flows ? [] : node));
 
   return Object.entries(ways).flatMap(([way, { closes, option, field }]) => {
-    const names = networks.filter((each) => closingWays(each).includes(way as Way)).map(({ name }) => name);
+    const closing = networks.filter((each) => closingWays(each).includes(way as Way));
+    const names = closing.map(({ name }) => name);
     if (names.length === 0) return [];
     const command = (name: string, ranges: readonly string[]) =>
-      ["heddle network update", name, option, ...(way === "site" ? new Set(ranges) : [])].join(" ");
-    const inUse = names.flatMap((name) => {
+      ["heddle network update", name, option, ...(way === "site" ? ranges : [])].join(" ");
+    const inUse = closing.flatMap(({ name, allow = [] }) => {
       const flows = seen.filter((flow) => flow.way === way && flow.network === name);
       const lines = flows.map(({ from, to, port, node }) => `  ${from} to ${to} (${port}) on ${node}`);
       if (lines.length === 0) return [];
+      const addresses = new Set(flows.map(({ to }) => hostCidr(to)));
+      const isPartial = way === "site" && addresses.size >= examplesMax;
+      const keep = command(shellWord(name), [...allow, ...(isPartial ? ["CIDR"] : addresses)]);
+      const note = isPartial ? ", with the ranges of its destinations, which are too many to list" : "";
       return [
-        `In use in ${name}; to keep it, first run \`${command(
-          shellWord(name),
-          flows.map(({ to }) => hostCidr(to)),
-        )}\`:`,
+        `In use in ${name}; to keep it, first run \`${keep}\`${note}:`,
         ...lines.slice(0, flowsShownMax),
       ];
     });

@@ -136,11 +136,11 @@ export class Collector {
         dead.push(endpoint.id);
     }
     const errors: unknown[] = [];
-    const attempt = async <T>(items: readonly T[], act: (item: T) => Promise<void>): Promise<T[]> => {
+    const attempt = async <T>(items: readonly T[], act: (item: T) => Promise<unknown>): Promise<T[]> => {
       const done: T[] = [];
       for (const item of items) {
         await act(item).then(
-          () => done.push(item),
+          (result) => result !== false && done.push(item),
           (error: unknown) => errors.push(error),
         );
       }
@@ -173,7 +173,8 @@ export class Collector {
       endpoints,
       networks: (await attempt(gone, ({ id }) => networks.forgetNetwork(id))).map(({ id }) => id),
       addresses: (await attempt(free, (lease) => addresses.free(lease))).map(({ ip }) => ip),
-      pools: (await attempt(idle, ({ id }) => journal.pools.delete(id))).map(({ id }) => id),
+      // A slow creation of a network can take its pool during the round.
+      pools: (await attempt(idle, (pool) => journal.pools.deleteUnchanged(pool))).map(({ id }) => id),
       retired: await this.#retire(errors),
       errors,
     };

@@ -715,6 +715,25 @@ describe("an object unknown to the engine", () => {
     expect([...node.networks.keys()]).toEqual([]);
   });
 
+  test("a pool stays if its network takes it during the round", async () => {
+    const node = await dockerNode(demo);
+    const rig = await dockerRig(node);
+    const { journal, collector } = rig.driver;
+    await createNetwork(rig, "n1", { Pool: "10.1.0.0/24" });
+    node.engine = engineHas();
+    const { takenBy: _, ...requested } = journal.pools.list()[0] ?? expect.unreachable();
+    await journal.pools.put(requested);
+    await collector.collectNow();
+    await node.clock.advance(30_000);
+    const list = journal.pools.list.bind(journal.pools);
+    vi.spyOn(journal.pools, "list").mockImplementationOnce(() => {
+      void journal.pools.put({ ...requested, takenBy: "n1" });
+      return list();
+    });
+    expect(await collector.collectNow()).toMatchObject({ pools: [] });
+    expect(list()).toMatchObject([{ takenBy: "n1" }]);
+  });
+
   test("a round between the two writes of DeleteNetwork does not keep the fabric network", async () => {
     const node = await dockerNode();
     const rig = await dockerRig(node);

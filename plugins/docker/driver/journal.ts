@@ -87,6 +87,14 @@ export class RecordTable<T extends { readonly id: string }> {
     await this.#write({ op: "delete", key: this.#keyOf(id) }, () => this.#entries.delete(id));
   }
 
+  /** Deletes a record, unless a write has replaced it since it was read. Resolves to true if it deleted. */
+  async deleteUnchanged(record: T): Promise<boolean> {
+    while (this.#writes.size > 0) await Promise.allSettled(this.#writes);
+    if (this.#entries.get(record.id) !== record) return false;
+    await this.delete(record.id);
+    return true;
+  }
+
   #keyOf(id: string): string {
     return `${prefix}${this.#kind}/${encodeURIComponent(id)}`;
   }

@@ -205,6 +205,8 @@ export interface NodeDesired {
   readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
   readonly floor?: TenantFloor;
+  /** The upgrade is finished. */
+  readonly isRaised?: true;
   /** Outside ranges that are closed to tenants. Absent until the upgrade is finished. */
   readonly siteRanges?: readonly Cidr[];
   /** The ranges of the routes whose gateway this node is. They count as `siteRanges`. */

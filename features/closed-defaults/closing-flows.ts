@@ -43,7 +43,9 @@ export function closingWays(network: NetworkRecord): Way[] {
   const isTenants = tenantOfNetwork(network) !== undefined;
   return [
     network.separate === undefined && ("bridges" as const),
-    !isTenants && !network.routedClients && !isAdvertised(network) && ("routed" as const),
+    // A network that is closed already loses the clients that a general rule in FORWARD has admitted.
+    (network.routedClients ? network.routedClients === "closed" : !isAdvertised(network)) &&
+      ("routed" as const),
     !isTenants && !network.allowMetadata && ("metadata" as const),
     isTenants && ("site" as const),
   ].filter((way) => way !== false);

@@ -127,3 +127,26 @@ test.each([
     expect(forwardRules()).toEqual([...first, refusal, ...calls, "-j ACCEPT"]);
   },
 );
+
+test("after the upgrade, only rules for a pool precede the call for closed networks, and it asks DOCKER-USER", () => {
+  const raised = () => filterCommands(listed(), { ...desired, isRaised: true }, true);
+  const isClosed = "-m mark --mark 0x1800/0x1800";
+  const admitting = ["-d 10.72.64.0/18 -j ACCEPT", "-d 10.72.64.9/32 -i wg0 -j ACCEPT"];
+  for (const rule of admitting) append(rule);
+  startDocker();
+  append("-i wg0 -j ACCEPT");
+  apply(filterCommands(listed(), desired, true));
+  apply(raised());
+  const rest = ["-j DOCKER-USER", "-i wg0 -j ACCEPT", call];
+  expect(forwardRules()).toEqual([...admitting, `${isClosed} -j HEDDLE-FORWARD`, ...rest]);
+  expect(iptables("-S", "HEDDLE-FORWARD")).toMatch(/0x1800 -j DOCKER-USER\n.*0x1800 -j DROP\n/);
+  expect(inside("sh", "-c", "iptables-nft-save | iptables-nft-restore").status).toBe(0);
+  expect(raised()).toEqual([]);
+
+  for (const general of ["-i wg1", "-d 10.0.0.0/8", "! -d 10.72.64.0/18", "-s 10.72.64.0/18"]) {
+    iptables("-I", "FORWARD", ...general.split(" "), "-j", "ACCEPT");
+    apply(raised());
+    expect(forwardRules().slice(0, 2)).toEqual([`${isClosed} -j HEDDLE-FORWARD`, `${general} -j ACCEPT`]);
+    iptables("-D", "FORWARD", "2");
+  }
+});

@@ -5,7 +5,9 @@
  * Invariant: that call overrules only the default. It follows DOCKER-USER and every other rule that chooses among packets,
  * and it skips the connections that outside-clients.ts has marked.
  *
- * A second call in the same place drops the connections that routed-clients.ts has marked. Both use one chain.
+ * A second call drops the connections that routed-clients.ts has marked, unless DOCKER-USER accepts them. Only rules for a
+ * pool's addresses may precede it, so that a VPN's rule for its whole interface opens nothing. Until the upgrade is finished,
+ * it stands beside the first call. Both use one chain.
  *
  * iptables refuses a table with an expression that it cannot read, such as nft's `ct`. The rules here therefore match
  * only links, addresses and the mark. They are known by their chain, because `iptables-restore` changes the form of comments.
@@ -13,7 +15,7 @@
  * Source: https://docs.docker.com/engine/network/packet-filtering-firewalls/
  */
 import { isDeepStrictEqual } from "node:util";
-import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains, cidrFamily, cidrPrefix, type Ip } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { acceptChain, closedMark, hostPrefix, outsideMark } from "../entry/ownership.ts";
 import { accept, cidrElement, drop, field, link, match, type NftObject, tunnelLinks } from "./syntax.ts";
@@ -31,6 +33,12 @@ interface ListedRule {
   readonly chain: string;
   readonly handle: number;
   readonly expr: readonly NftObject[];
+}
+
+interface ListedMatch {
+  readonly op?: string;
+  readonly left?: { readonly payload?: { readonly field?: string } };
+  readonly right?: Ip | { readonly prefix?: { readonly addr: Ip; readonly len?: number } };
 }
 
 const forwardChain = "FORWARD";
@@ -70,18 +78,17 @@ export function filtersForwarding(filter: ListedFilter): boolean {
 /** Returns the commands that bring the chain and its calls up to date; none if they are. */
 export function filterCommands(
   filter: ListedFilter,
-  desired: Pick<NodeDesired, "networks" | "publicRanges">,
+  desired: Pick<NodeDesired, "networks" | "publicRanges" | "isRaised">,
   closesNetworks = false,
 ): unknown[] {
-  const jobs = [
-    ...(closesNetworks ? [{ call: [isClosed, jump], rules: [[isClosed, drop]] }] : []),
-    ...(isDockers(filter)
-      ? [{ call: [markIs(outsideMark, 0), jump], rules: acceptRules(filter, desired) }]
-      : []),
+  const accepts = isDockers(filter);
+  if (!(closesNetworks || accepts) || !filtersForwarding(filter)) return filterRemoval(filter);
+  const isEarly = closesNetworks && desired.isRaised;
+  const wanted = [
+    ...(isEarly && hasChain(filter, userChain) ? [[isClosed, { jump: { target: userChain } }]] : []),
+    ...(closesNetworks ? [[isClosed, drop]] : []),
+    ...(accepts ? acceptRules(filter, desired) : []),
   ];
-  if (jobs.length === 0 || !filtersForwarding(filter)) return filterRemoval(filter);
-  const wanted = jobs.flatMap((job) => job.rules);
-  const calls = jobs.map(({ call }) => call);
   const isFilled = isDeepStrictEqual(rulesIn(filter, acceptChain).map(statementsOf), wanted);
   const chain = { ...place(filter), name: acceptChain };
   const fill = [
@@ -91,14 +98,23 @@ export function filterCommands(
   ];
 
   const rules = rulesIn(filter, forwardChain);
-  const end = rules.find(isDefault);
-  const last = rules.slice(0, end && rules.indexOf(end)).slice(-calls.length);
-  const isInPlace = isDeepStrictEqual(last.map(statementsOf), calls);
-  return [
-    ...(isFilled ? [] : fill),
-    ...(isInPlace ? [] : calls.map((expr) => addition(filter, { chain: forwardChain, expr }, end))),
-    ...deletions(filter, isInPlace ? last : []),
+  const others = rules.filter((rule) => !isCall(rule));
+  const end = others.find(isDefault);
+  const start = isEarly ? others.find((rule) => !namesPool(rule, desired)) : end;
+  const calls = [
+    ...(closesNetworks ? [{ expr: [isClosed, jump], before: start }] : []),
+    ...(accepts ? [{ expr: [markIs(outsideMark, 0), jump], before: end }] : []),
   ];
+  const current = rules.flatMap((rule, index) =>
+    isCall(rule)
+      ? { expr: statementsOf(rule), before: rules.slice(index).find((each) => !isCall(each)) }
+      : [],
+  );
+  const move = [
+    ...calls.map(({ expr, before }) => addition(filter, { chain: forwardChain, expr }, before)),
+    ...deletions(filter),
+  ];
+  return [...(isFilled ? [] : fill), ...(isDeepStrictEqual(current, calls) ? [] : move)];
 }
 
 /** Returns the commands that remove everything of Heddle. */
@@ -144,11 +160,23 @@ function isDefault(rule: ListedRule): boolean {
   );
 }
 
+/** True for a rule that applies only to destinations in a pool. */
+function namesPool({ expr }: ListedRule, { networks }: Pick<NodeDesired, "networks">): boolean {
+  return expr.some(({ match: { op, left, right } = {} }: { readonly match?: ListedMatch }) => {
+    if (op !== "==" || left?.payload?.field !== "daddr") return false;
+    const { addr, len = 128 } = (typeof right === "string" ? { addr: right } : right?.prefix) ?? {};
+    const isWithin = (pool: Cidr) => addr && len >= cidrPrefix(pool) && cidrContains(pool, addr);
+    return networks.some(({ pools }) => pools.some(isWithin));
+  });
+}
+
+function isCall({ expr }: ListedRule): boolean {
+  return expr.some((each) => targetOf(each) === acceptChain);
+}
+
 /** Deletes the calls of Heddle's chain. */
-function deletions(filter: ListedFilter, kept: readonly ListedRule[] = []): unknown[] {
-  const calls = rulesIn(filter, forwardChain).filter(
-    (rule) => !kept.includes(rule) && rule.expr.some((each) => targetOf(each) === acceptChain),
-  );
+function deletions(filter: ListedFilter): unknown[] {
+  const calls = rulesIn(filter, forwardChain).filter(isCall);
   return calls.map(({ chain, handle }) => ({
     delete: { rule: { ...place(filter), chain, handle } },
   }));

@@ -3,8 +3,8 @@
  * address that leads to one. Docker closes its own bridges to them since version 28, whatever the policy of FORWARD is.
  *
  * Both the node that such a client enters and the node of the container decide, because either may be the only one that
- * closes the network. Where iptables has the chain FORWARD, these rules only mark the packet, and docker-filter.ts drops it at
- * the end of that chain. So the operator's rules there can admit a client. Without that chain, these rules refuse the packet.
+ * closes the network. Where iptables has the chain FORWARD, these rules only mark the packet, and docker-filter.ts drops it in
+ * that chain. So the operator's rules for it can admit a client. Without that chain, these rules refuse the packet.
  *
  * Cost: none for established flows and for containers of this node. The rules are absent while no network is closed.
  * Source: https://docs.docker.com/engine/network/port-publishing/#direct-routing

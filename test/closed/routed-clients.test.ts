@@ -156,13 +156,24 @@ test("a rule in iptables admits one client, with either backend of Docker", asyn
   ] as const) {
     const [ipv4, ipv6] = addressesOf(node.client);
     const rules = (verb: string) =>
-      `iptables ${verb} ${chain} -s ${ipv4} -d 10.90.0.0/16 -j ACCEPT; ip6tables ${verb} ${chain} -s ${ipv6} -j ACCEPT`;
+      `iptables ${verb} ${chain} -s ${ipv4} -d 10.90.0.0/16 -j ACCEPT; ip6tables ${verb} ${chain} -s ${ipv6} -d ${ips[1]} -j ACCEPT`;
     sh(node.host, rules("-I"));
     await reaches(node.client, ips);
     expect(await openWays([h3], ips)).toEqual([]);
     sh(node.host, rules("-D"));
   }
   expect(await openWays([h1, h2], [...on1, ...on2])).toEqual([]);
+});
+
+test.each(["-A", "-I"])("a VPN's rule for its whole interface opens nothing, with %s", async (verb) => {
+  const change = (how: string) => {
+    for (const { host } of [h1, h2, h3])
+      sh(host, `for each in iptables ip6tables; do $each ${how} FORWARD -i eth0 -j ACCEPT; done`);
+  };
+  change(verb);
+  await expect.poll(() => openWays([h1, h2, h3], [...on1, ...on2]), commandPoll).toEqual([]);
+  await reaches(h3.host, [...on1, ...on2]);
+  change("-D");
 });
 
 test.each([

@@ -218,7 +218,7 @@ export function desiredOf(
     remotes,
     endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
-    ...(view.isRaised && { siteRanges: privateRanges }),
+    ...(view.isRaised && { isRaised: true, siteRanges: privateRanges }),
     ...untrustedNodes(view, self.name),
   };
 }

@@ -24,6 +24,7 @@ export type LinkSettings = Readonly<Partial<Record<LinkSettingName, number>>>;
 export type LinkSettingName =
   | "ipv4/forwarding"
   | "ipv4/rp_filter"
+  | "ipv4/src_valid_mark"
   | "ipv4/route_localnet"
   | "ipv6/forwarding"
   | "ipv6/accept_ra"

@@ -29,7 +29,8 @@ import {
   putSetting,
   strict,
 } from "../endpoint/settings.ts";
-import { isDevice, isOurs } from "../entry/ownership.ts";
+import { flushGuard, isDevice, isOurs } from "../entry/ownership.ts";
+import type { EntryTable } from "../entry/table-entry.ts";
 import type { NodeObserved } from "../observed/observed.ts";
 import { underlayLinks } from "../underlay.ts";
 import {
@@ -60,7 +61,7 @@ export async function observeSysctls(kernel: Kernel): Promise<ReadonlyMap<string
   return new Map(values.flatMap(([key, value]) => (key && value !== undefined ? [[key, value]] : [])));
 }
 
-export function planSysctls(desired: NodeDesired, observed: NodeObserved): KernelOperation[] {
+export function planSysctls(desired: NodeDesired, observed: NodeObserved, entries: EntryTable = new Map()): KernelOperation[] {
   const { sysctls } = observed;
   const at = (path: Path) => sysctls.get(sysctlKey(path));
   const forwarded = forwardedFamilies(desired);
@@ -81,6 +82,10 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
     desire(link, [["ipv4/rp_filter", loose]]);
   for (const device of devices) desire(device, deviceSettings(device.detail));
   for (const endpoint of desired.endpoints) desire(links.get(endpoint.hostIfname), hostSettings(endpoint));
+  // Without the mark, rp_filter would meet the rule of plan/flush-guard.ts, and drop a packet before nftables has recorded it.
+  for (const entry of entries.values())
+    if (entry.kind === "rule" && entry.rule.priority === flushGuard.priority)
+      desire(links.get(entry.rule.inLink ?? ""), [["ipv4/src_valid_mark", 1]]);
   if (
     forwarded.includes(6) &&
     (hostForwarder(6, sysctls) !== "others" || observed.changed.has(forwardingKeys[6]))

@@ -28,7 +28,7 @@ import {
   plainSet,
   rule,
 } from "./syntax.ts";
-import { type FloorInput, floorSets } from "./tenant-floor.ts";
+import { type FloorInput, flushGuardRules } from "./tenant-floor.ts";
 import { machineForwardRules, machineInputRules, machineReachChains } from "./tenant-machines.ts";
 import { type TransitInput, transitRules } from "./transit.ts";
 import { guardedSets, unassignedRules } from "./unassigned.ts";
@@ -64,7 +64,6 @@ export function hookChains(input: HookInput): NftObject[] {
     denied.length === 0 ? [] : [rule(name, fromContainer, ...matches, { jump: { target: deniedChain } })];
   return [
     ...denied,
-    ...floorSets(input),
     ...guardedSets(input.poolGuards ?? []),
     plainSet("outer_links", "ifname", input.outerLinks ?? []),
     ...machineReachChains(input),
@@ -85,6 +84,7 @@ function forwardChain(input: HookInput, denial: Denial): NftObject[] {
     ...sources.chains,
     ...openingSources.chains,
     plainChain(opening),
+    ...flushGuardRules(opening, input, true),
     ...containerProbeRules(opening, input),
     ...branch(opening, [], "sources_opening", openingSources.dispatch),
     ...branch(opening, [], "sources_forward", sources.dispatch),

@@ -36,7 +36,7 @@ import { segmentSources } from "./segment.ts";
 import { preroutingChains } from "./source-rules.ts";
 import { sourceSets } from "./source-scope.ts";
 import { chain, field, match, type NftObject, protocols, rule } from "./syntax.ts";
-import { remotePortChains } from "./tenant-floor.ts";
+import { floorSets, remotePortChains } from "./tenant-floor.ts";
 import { machineSourceRules } from "./tenant-machines.ts";
 import { encryptedOutputChain } from "./wireguard.ts";
 
@@ -54,6 +54,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     { table: { family: nftFamily, name: nftTableName } },
     ...refusalChains(),
     ...sourceSets(input),
+    ...floorSets(input),
     ...arrivalChain(input),
     ...preroutingChains(input, probeDetours(input)),
     ...hookChains(input),

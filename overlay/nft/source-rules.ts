@@ -22,6 +22,7 @@ import {
   rule,
   tunnelLinks,
 } from "./syntax.ts";
+import { flushGuardRules } from "./tenant-floor.ts";
 
 const chainPrefixes: Readonly<Record<Stage, string>> = {
   raw: "antispoof",
@@ -81,7 +82,8 @@ export function preroutingChains(input: SourceInput, detours: readonly Detour[])
     const name = chainPrefixes[stage];
     const ofStage = detours.filter((detour) => detour.stage === stage);
     const { chains, dispatch } = sourceRules(stage, input, ofStage);
-    return [chain(name, "filter", "prerouting", priority), ...chains, ...dispatch(name)];
+    const marking = stage === "translated" ? flushGuardRules(name, input) : [];
+    return [chain(name, "filter", "prerouting", priority), ...chains, ...marking, ...dispatch(name)];
   });
 }
 

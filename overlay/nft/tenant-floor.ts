@@ -12,10 +12,11 @@
 import { hash } from "node:crypto";
 import { familyOf, hostCidr } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { hostPrefix } from "../entry/ownership.ts";
+import { flushGuard, hostPrefix } from "../entry/ownership.ts";
 import { refuse } from "./refusals.ts";
 import { type SiteInput, siteRules } from "./site-ranges.ts";
 import {
+  addMark,
   addressSet,
   branch,
   chain,
@@ -26,6 +27,7 @@ import {
   link,
   match,
   type NftObject,
+  opensConnection,
   pass,
   plainChain,
   plainSet,
@@ -60,6 +62,22 @@ export function floorSets(input: FloorInput): NftObject[] {
       apis.filter(({ ip }) => familyOf(ip) === family).map(({ ip, port }) => ({ concat: [ip, port] })),
     ),
   ]);
+}
+
+/** Marks the packets that the rules of plan/flush-guard.ts would take from this table, or removes the mark after routing. */
+export function flushGuardRules(name: string, input: FloorInput, isRouted = false): NftObject[] {
+  if (!hasTenants(input)) return [];
+  const mark = { meta: { key: "mark" } };
+  const cleared = { mangle: { key: mark, value: { "&": [mark, ~flushGuard.mark >>> 0] } } };
+  return protocols.map(([family, ip]) =>
+    rule(
+      name,
+      opensConnection,
+      link("iifname", "==", `${hostPrefix}*`),
+      match("==", field(ip, "daddr"), `@tenants${family}`),
+      isRouted ? cleared : addMark(flushGuard.mark),
+    ),
+  );
 }
 
 /** Rules for forwarded packets of containers that open a connection. */

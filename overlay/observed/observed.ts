@@ -20,6 +20,7 @@ import type { NodeDesired } from "../desired.ts";
 import {
   announcedTable,
   extensionTables,
+  flushGuard,
   isDevice,
   isGateway,
   isHostEnd,
@@ -98,6 +99,8 @@ export async function observe(
   const fdb = (await Promise.all(devices.map(({ index }) => kernel.fdb(index)))).flat();
   const paths = await cache.paths(kernel, desired, foreignState(links, addresses, main, rules.flat()));
   const further = await Promise.all(Object.values(extensionTables).map((table) => kernel.routes({ table })));
+  if (rules.flat().some(({ priority }) => priority === flushGuard.priority))
+    further.push((await kernel.routes({ protocol: routeProtocol })).filter(({ table }) => table >= flushGuard.firstTable));
   const routes = [...main, ...pools, ...announced, ...encrypted, ...local, ...further.flat()];
   const dumps = { links, addresses, routes, neighbours, fdb, rules: rules.flat() };
   const hostRouting = hostRoutingOf([...main, ...fallback], dumps.rules);

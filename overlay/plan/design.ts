@@ -2,6 +2,7 @@
  * The desired kernel entries of a node:
  * - the entries of its endpoints
  * - the rules that keep traffic of each pool inside the fabric, on hosts that need them (overlay/pool-guard.ts)
+ * - the rules that keep tenants apart without nftables (flush-guard.ts)
  * - the gateway address on loopback for the DNS listener
  * - a route to the service addresses (overlay/service-addresses/service-routes.ts)
  * - the path to each remote block (remote-entries.ts)
@@ -33,6 +34,7 @@ import type { KernelFailure } from "../problem.ts";
 import { serviceRoutes } from "../service-addresses/service-routes.ts";
 import { underlayLinks } from "../underlay.ts";
 import { announcedEntries } from "./announced-entries.ts";
+import { flushGuardEntries } from "./flush-guard.ts";
 import { loopbackRoutes } from "./loopback-routes.ts";
 import { poolEntries } from "./pool-entries.ts";
 import { designRemotes, type RemoteEntries } from "./remote-entries.ts";
@@ -75,6 +77,7 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   const guards = poolGuards(desired, observed);
   const ruled = guards.flatMap(({ kind, pools }) => (kind === "rules" ? pools : []));
   for (const entry of ruled.flatMap((pool) => poolEntries(pool, desired.self.blocks))) put("pools", entry);
+  for (const entry of flushGuardEntries({ ...desired, endpoints })) put("tenants", entry);
   const remotes = designRemotes(desired, observed, put, problems);
   for (const entry of announcedEntries(desired, observed, remotes.devices)) put("BGP", entry);
   return { entries, endpoints, ...remotes, poolGuards: guards, problems };

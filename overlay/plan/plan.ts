@@ -56,7 +56,7 @@ export function planDesign(
   const orphans = orphanLinks(desired, observed, spared);
   const { puts, deletes } = diffEntries(design.entries, observed.entries, dropped, spared);
   const operations = [
-    ...planSysctls(desired, observed),
+    ...planSysctls(desired, observed, design.entries),
     ...devices.puts,
     ...endpointLinks(design, observed, spared, devices.gone),
     ...puts,

@@ -22,6 +22,7 @@ const reachesAll = new Set(["forwarding", "disable_ipv6"]);
 const settingNames: readonly LinkSettingName[] = [
   "ipv4/forwarding",
   "ipv4/rp_filter",
+  "ipv4/src_valid_mark",
   "ipv4/route_localnet",
   "ipv6/forwarding",
   "ipv6/accept_ra",

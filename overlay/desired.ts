@@ -49,7 +49,7 @@ export interface RemoteTunnel {
   readonly isVxlanClosed?: true;
   /** VXLAN would reach the node, and is avoided only because it is readable. Layer-2 networks have no other tunnel. */
   readonly carriesFrames?: true;
-  /** The way leads over public addresses, so no backend but `bgp` may take it without WireGuard. */
+  /** The way leads over public addresses, or a tenant's machine could forge its packets, so no backend but `bgp` may take it without WireGuard. */
   readonly isSealed?: true;
   /** The ports of the two nodes that must be open for a handshake, in words. */
   readonly ports?: string;
@@ -62,6 +62,8 @@ export interface VxlanSenders {
   readonly segmentNodes?: readonly Ip[];
   /** All private addresses too, because a router between two nodes may translate them. */
   readonly admitsPrivate: boolean;
+  /** The operator's nodes have left their direct paths too, so these accept nothing. */
+  readonly closesDirect?: true;
 }
 
 export interface FabricNetwork {

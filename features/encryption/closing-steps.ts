@@ -13,11 +13,12 @@ export interface ClosingFacts {
   readonly setting: EncryptionSetting;
   /** By node. */
   readonly plain: ReadonlyMap<string, readonly string[]>;
+  readonly tenantMachines?: readonly string[];
 }
 
 const keepPlain = "`heddle encryption off` keeps them unencrypted on purpose.";
 
-export function closingSteps({ setting, plain }: ClosingFacts): string[] {
+export function closingSteps({ setting, plain, tenantMachines = [] }: ClosingFacts): string[] {
   if (setting === "off") return [];
   const pairs = [...plain].flatMap(([node, others]) =>
     others.map((other) => [node, other].toSorted().join("–")),
@@ -32,6 +33,11 @@ export function closingSteps({ setting, plain }: ClosingFacts): string[] {
     ...(pairs.length > 0
       ? [
           `Close the unencrypted paths between public addresses: ${paths}. They move to WireGuard, and fail where it is blocked or missing, as do layer-2 networks; ${keepPlain}`,
+        ]
+      : []),
+    ...(tenantMachines.length > 0
+      ? [
+          `Move all paths between nodes to WireGuard where it passes, because these machines of tenants could forge plain packets: ${someOf(tenantMachines)}. ${keepPlain}`,
         ]
       : []),
   ];

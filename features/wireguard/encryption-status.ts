@@ -1,6 +1,6 @@
 /**
  * The row `encryption` of `heddle status`: the paths on which this node's containers are readable between public addresses.
- * Pure. A node whose fabric has no public address has no such row.
+ * It also names those whose packets a tenant's machine could forge. Pure. Other fabrics have no such row.
  */
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
@@ -19,15 +19,15 @@ export interface EncryptionFacts extends Pick<NodeDesired, "remotes" | "networks
 
 interface PlainPath {
   readonly node: string;
-  /** `link`: the nodes share one. `setting`: encryption is not on. `handshake`: none has succeeded yet. */
-  readonly cause: "link" | "setting" | "backend" | "handshake";
+  /** `link`: the nodes share one. `setting`: encryption is not on. `handshake`: none has succeeded yet. `guard`: the same in a private network. */
+  readonly cause: "guard" | "link" | "setting" | "backend" | "handshake";
   /** For `backend`. */
   readonly network?: string;
 }
 
 export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] {
   const { sites, remotes, paths } = facts;
-  if (!sites.hasPublicAddress) return [];
+  if (!sites.hasPublicAddress && !sites.view.isGuarded) return [];
   const mesh = new Map(paths.map((path) => [path.node, path]));
   const plain = remotes.flatMap((remote) => plainPaths(remote, mesh.get(remote.name), facts));
   if (!sites.areSeveral && plain.length === 0) return [];
@@ -40,7 +40,7 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
     return ports ? [`a relay carries the path to ${node}; for a direct one, open ${ports}`] : [];
   });
   const lead = [
-    setting === "on" ? "on between public addresses" : setting,
+    sites.view.isGuarded ? "on between all nodes, because a tenant has a machine" : setting === "on" ? "on between public addresses" : setting,
     ...(isAccepted && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
     ...(link.length > 0 ? [`not encrypted on the common link with ${nodesOf(link)}`] : []),
     ...relayed.slice(0, 1),
@@ -70,7 +70,7 @@ function plainPaths(
 ): PlainPath[] {
   const { name: node, tunnel, prefixes } = remote;
   const { reach } = sites.others.get(node) ?? {};
-  if (!sites.arePublic(node)) return [];
+  if (!sites.arePublic(node)) return sites.view.isGuarded && path?.isPlain ? [{ node, cause: "guard" }] : [];
   const carried = networks.filter(({ name }) => prefixes.some(({ network }) => network === name));
   const isTunnelPlain = path ? path.isPlain : true;
   const exposed = carried.flatMap((network): PlainPath[] => {
@@ -99,6 +99,12 @@ function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionF
         code,
         summary: `${readable}, because the backend of network ${someOf([...new Set(paths.map(({ network = "" }) => network))])} cannot use WireGuard`,
         fix: "move its containers to a network with the backend auto, and remove it",
+      };
+    case "guard":
+      return {
+        code,
+        summary: `a tenant's machine could forge the packets of ${nodesOf(paths)}: ${ownFault?.summary ?? "WireGuard has not connected the nodes"}`,
+        fix: ownFault?.fix ?? `apply the fixes of \`heddle doctor\` here and on ${first.node}`,
       };
     case "handshake":
       return ownFault

@@ -47,7 +47,7 @@ export class Sites {
   /** `hasEdge`, or a node has a public address on its interface. */
   readonly hasPublicAddress: boolean;
   /**
-   * The fabric spans sites, so all nodes run the mesh. That goes on when encryption is turned off, because the nodes
+   * The fabric spans sites or is guarded, so all nodes run the mesh. That goes on when encryption is turned off, because the nodes
    * return to VXLAN one by one.
    */
   readonly areSeveral: boolean;
@@ -73,7 +73,7 @@ export class Sites {
     // Only public addresses on one link make one site, because all nodes must come to the same result.
     const isOneLink =
       all.every(hasPublicAddress) && this.others.values().every(({ reach }) => reach === "link");
-    this.areSeveral = this.hasEdge || (view.encryption !== "unset" && this.hasPublicAddress && !isOneLink);
+    this.areSeveral = view.isGuarded || this.hasEdge || (view.encryption !== "unset" && this.hasPublicAddress && !isOneLink);
     this.#allSenders = this.#sendersExcept(new Set());
   }
 
@@ -86,7 +86,7 @@ export class Sites {
         .map(({ cidr }) => cidr)
         .concat(further?.get(name) ?? []);
       const far = this.areSeveral ? this.others.get(name) : undefined;
-      return [{ ...wireguard, name, epoch, underlay, prefixes, ...(far && { far }) }];
+      return [{ ...wireguard, name, epoch, underlay, prefixes, ...(far && { far }), ...(this.view.isGuarded && { isGuarded: true }) }];
     });
   }
 
@@ -96,11 +96,12 @@ export class Sites {
     const members = [...tunnels].flatMap(([name, tunnel]) => {
       const fabric = this.#nodes.get(name);
       if (!fabric) return [];
-      const { rule, ports } = this.others.get(name) ?? {};
+      const { rule = "open", ports } = this.others.get(name) ?? {};
       const isEncrypted = (rule === "closed" || rule === "fallback") && this.arePublic(name);
       const facts = {
         ...(ports && { ports }),
         ...(isEncrypted && { carriesFrames: true as const }),
+        ...(this.view.isGuarded && (rule === "open" || rule === "proof") && { carriesFrames: true as const, isSealed: true as const }),
         ...(rule === "sealed" && { isSealed: true as const }),
       };
       return [{ ...(known.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel: { ...tunnel, ...facts } }];
@@ -119,7 +120,15 @@ export class Sites {
     const segmentNodes = remotes.flatMap(({ tunnel, prefixes, underlay }) =>
       tunnel?.carriesFrames && prefixes.some(({ network }) => segments.has(network)) ? underlay : [],
     );
-    return { ...this.#sendersExcept(new Set(this.#nodes.keys().filter(isClosed))), segmentNodes };
+    // A tenant's machine must not keep the direct paths open by staying on VXLAN.
+    const closesDirect =
+      this.view.isGuarded &&
+      this.#nodes.entries().every(([name, node]) => node.tenant !== undefined || node.isRevoked || isClosed(name));
+    return {
+      ...this.#sendersExcept(new Set(this.#nodes.keys().filter(isClosed))),
+      segmentNodes,
+      ...(closesDirect && { closesDirect }),
+    };
   }
 
   /** Returns true if a tunnel between this node and the other one has a public address at both ends. */

@@ -15,7 +15,7 @@ import { addressSet, type NftObject, plainSet, protocols } from "./syntax.ts";
 
 export type SourceInput = Pick<
   NodeDesired,
-  "networks" | "sharedPools" | "serviceRanges" | "publicRanges" | "tunnelPorts"
+  "networks" | "sharedPools" | "serviceRanges" | "publicRanges" | "tunnelPorts" | "vxlanSenders"
 > &
   Partial<HostFacts> & {
     readonly self: Pick<NodeDesired["self"], "underlay" | "vxlanPort" | "wireguard">;
@@ -84,7 +84,7 @@ export function sourceSets(input: SourceInput): NftObject[] {
   ];
 }
 
-function poolSets({ networks: all, sharedPools = [], routedPools = [] }: SourceInput, family: Family) {
+function poolSets({ networks: all, sharedPools = [], routedPools = [], vxlanSenders }: SourceInput, family: Family) {
   const networks = all.map((network) => ({
     ...network,
     pools: network.pools.filter((pool) => cidrFamily(pool) === family),
@@ -103,7 +103,7 @@ function poolSets({ networks: all, sharedPools = [], routedPools = [] }: SourceI
     masquerade: poolsOf(({ masquerade }) => masquerade),
     unmasqueraded: poolsOf(({ masquerade, policy }) => !masquerade && policy !== "internal"),
     internal: poolsOf(({ policy }) => policy === "internal"),
-    direct: poolsOf((network) => backendOf(network)?.usesSharedLinks),
+    direct: poolsOf((network) => !vxlanSenders?.closesDirect && backendOf(network)?.usesSharedLinks),
     bgp,
     encrypted: encryptedPools(networks),
   };

@@ -13,6 +13,8 @@ export interface MeshNode extends WireguardIdentity {
   readonly prefixes: readonly Cidr[];
   /** Absent while the fabric stays within one network. */
   readonly far?: FarFacts;
+  /** The fabric has a tenant's machine, which could forge this node's plain packets. */
+  readonly isGuarded?: true;
 }
 
 /** How this node may use VXLAN with another one. */

@@ -213,7 +213,7 @@ export class MeshPeer {
     this.#nextEndpoint ??= this.#endpoints.advance({
       node,
       isNear,
-      isForeign: !vxlan.isProbed && node.far?.reach !== "public",
+      isForeign: !vxlan.isProbed && node.far?.reach !== "public" && !this.#isGuardedNeighbour,
       peer: this.#current,
       seenAt: [...this.#seenAt.values()],
     });
@@ -306,7 +306,7 @@ export class MeshPeer {
 
   #verdict(usesVxlan = !this.path.vxlan.isAvoided): VxlanVerdict {
     const { contacts, hasDevice, hasRelay, isFiltered } = this.#context;
-    const { name, far } = this.#member;
+    const { name, far, isGuarded } = this.#member;
     const { hasMet = false, answeredAt } = contacts.of(name);
     return vxlanVerdict(far?.rule ?? "open", far?.reach ?? "link", {
       hasMet,
@@ -317,11 +317,20 @@ export class MeshPeer {
       hasRelay,
       usesVxlan,
       isFiltered: isFiltered(),
+      isGuarded,
     });
+  }
+
+  /** True if VXLAN would reach the member, and is closed only because of a tenant's machine. */
+  get #isGuardedNeighbour(): boolean {
+    const { name, far, isGuarded = false } = this.#member;
+    const { rule = "open", address } = far ?? {};
+    return isGuarded && (rule === "open" || rule === "proof" || address === this.#context.contacts.of(name).answeredAt);
   }
 
   get #whyNotVxlan(): string {
     if (this.path.vxlan.isProbed) return "VXLAN does not pass";
+    if (this.#isGuardedNeighbour) return "a tenant's machine could forge VXLAN";
     return this.#member.far?.reach === "public"
       ? "VXLAN between public addresses would be readable"
       : "its private address is of another site";

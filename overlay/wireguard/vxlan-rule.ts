@@ -64,6 +64,8 @@ export interface Evidence {
   readonly usesVxlan: boolean;
   /** This host may not forward the packets of containers from WireGuard. */
   readonly isFiltered: boolean;
+  /** The fabric has a tenant's machine. Its join must cut no path, so a pair gives up VXLAN only after a handshake. */
+  readonly isGuarded?: boolean | undefined;
 }
 
 export interface VxlanVerdict {
@@ -176,6 +178,10 @@ export function startsOnVxlan(rule: VxlanRule = "open"): boolean {
 /** Says whether a pair may use VXLAN now. */
 export function vxlanVerdict(rule: VxlanRule, reach: Reach, evidence: Evidence): VxlanVerdict {
   const { hasMet, hasAnswered, isSameSite, hasWaited, hasDevice, hasRelay, usesVxlan, isFiltered } = evidence;
+  if (evidence.isGuarded && reach !== "public") {
+    if (isFiltered && usesVxlan) return { permission: "allowed", holdsBackWireguard: true };
+    if (hasMet) return { permission: "forbidden", holdsBackWireguard: false };
+  }
   if (rule === "open" || rule === "proof") return { permission: "allowed", holdsBackWireguard: false };
   const mayFallBack = rule === "fallback" && !hasMet;
   const holdsBackWireguard =

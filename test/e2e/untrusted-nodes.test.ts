@@ -1,6 +1,7 @@
 /**
  * The receiver's checks of a tenant's machines and of revoked nodes, with the fast path. `near` and `lost` share a link with the
  * operator's node h1, and `far` is behind a router. `near` and `far` belong to the tenant physics. The tests build on each other.
+ * They begin without encryption, which would take every path to WireGuard.
  */
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
@@ -39,6 +40,7 @@ beforeAll(async () => {
   const spec = { hosts: { h1: 1, lost: 1 }, agent: () => agentOptions };
   cluster = await TestCluster.openWith(spec, (first) => new GuardedFabric(first));
   [h1, lost] = cluster.hosts as [Host, Host];
+  ask("encryption", "off");
   const pools = (number: number) => ["--pool", `10.${100 + number}.0.0/16`, `fd10:${number}::/64`];
   for (const [i, tenant] of ["physics", "genomics"].entries()) ask("tenant", "add", tenant, ...pools(i));
   for (const [i, [name, options]] of Object.entries(networks).entries())
@@ -221,6 +223,55 @@ test("it sends frames only into the layer-2 networks of its tenant", async () =>
   far.run(["bash", "-c", `printf '\\x08\\0\\0\\0${bytes}\\0%050d' 0 > /dev/udp/${h1.address}/4789`]);
   await expect.poll(refused).toBe(before + 1);
 });
+
+test("with encryption, it cannot pose as another node on a direct path or by VXLAN, and all networks keep working", async () => {
+  const victims = targets.filter(({ network }) => ["auto", "vxlan", "direct"].includes(network));
+  const clients = new Map<Workload, Workload>();
+  for (const to of [...victims, target("bridge")]) clients.set(to, await attach(lost, to.network));
+  const mac = (host: Host, link: string) => /link\/ether (\S+)/.exec(host.run(["ip", "link", "show", link]))?.[1];
+  const vni = /vxlan id (\d+)/.exec(h1.run(["ip", "-d", "link", "show", "heddle0"]))?.[1];
+  // A second namespace on the machine's link, so that its agent repairs nothing. It never answers for the forged addresses.
+  const forger = cluster.container(near);
+  near.run(["ip", "link", "add", "forged", "link", "eth0", "type", "macvlan", "mode", "bridge"]);
+  near.run(["ip", "link", "set", "forged", "netns", forger.netns]);
+  const sources = [...clients.values()].flatMap(({ addresses }) => addresses);
+  forger.run([
+    "sh",
+    "-ec",
+    `ip link set lo up; ip link set forged arp off up
+     for ip in ${lost.address} ${sources.join(" ")}; do ip address add $ip dev lo; done
+     ip link add tunnel address ${mac(lost, "heddle0")} up type vxlan id ${vni} local ${lost.address} remote ${h1.address} dstport 4789
+     ip route add ${h1.address} dev forged; ip neighbour add ${h1.address} dev forged lladdr ${mac(h1, "eth0")}`,
+  ]);
+  const forge = async (link: string, nextHop: string | undefined) => {
+    const found: string[] = [];
+    for (const to of victims)
+      for (const [family, address] of to.addresses.entries()) {
+        const lead = `ip route replace ${address} dev ${link}; ip neighbour replace ${address} dev ${link} lladdr ${nextHop}`;
+        forger.run(["sh", "-ec", lead]);
+        const source = clients.get(to)?.addresses[family] ?? "";
+        const matches = `${family === 0 ? "icmp" : "icmpv6"} type echo-request`;
+        const send = () => forger.runAsync(["ping", "-c2", "-i0.1", "-W0.3", "-I", source, address]);
+        if ((await arrivals(to, matches, send)) > 0) found.push(to.network);
+      }
+    return found.toSorted();
+  };
+  const byLink = () => forge("forged", mac(h1, "eth0"));
+  const byTunnel = () => forge("tunnel", mac(h1, "heddle0"));
+  for (const [to, client] of clients) await talks(client.container, to);
+  expect(await byLink()).toEqual(inBothFamilies(["auto", "direct"]));
+  expect(await byTunnel()).toEqual(inBothFamilies(["auto", "vxlan", "direct"]));
+
+  ask("encryption", "on");
+  for (const host of [h1, lost])
+    await waitFor("WireGuard alone", () => !host.run(["nft", "list set inet heddle direct4"]).includes("elements"), 120_000);
+  expect([await byLink(), await byTunnel()]).toEqual([[], []]);
+  for (const [to, client] of clients) await talks(client.container, to);
+  for (const to of victims) await talks(lost, to);
+  for (const host of [near, far]) await talks(jobOn(host).container, target("physics"));
+  await expect.poll(() => cluster.fabric.component(h1, "encryption")?.state, { timeout: 60_000 }).toBe("ok");
+  expect(await entered(near)).toEqual(inBothFamilies(openToPhysics));
+}, 300_000);
 
 test.each(["on", "off"])(
   "a revoked node and its containers lose every backend with encryption %s",

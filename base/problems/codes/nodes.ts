@@ -49,7 +49,7 @@ export const nodeProblems = {
   "default-route-lost": { isForDoctor: true },
   /** A route of another program discards packets to containers. */
   "route-discards": { isForDoctor: true },
-  /** Packets of containers pass between public addresses without encryption. */
+  /** Packets of containers pass without encryption between public addresses, or in a fabric with a tenant's machine. */
   "path-unencrypted": {},
   /** The WireGuard device does not work. */
   "wireguard-failing": {},

@@ -44,6 +44,8 @@ import { untrustedNodes } from "./untrusted-nodes.ts";
 export interface FabricView {
   /** The fabric has the level of this release: it is new, or its upgrade is finished. */
   readonly isRaised: boolean;
+  /** A tenant's machine, even a revoked one, could forge plain packets between nodes, so all nodes use WireGuard. */
+  readonly isGuarded: boolean;
   /** With the defaults of that level. */
   readonly networks: ReadonlyMap<string, NetworkRecord>;
   /** Pools of all networks. */
@@ -63,6 +65,7 @@ export interface FabricView {
 
 export const emptyFabricView: FabricView = {
   isRaised: false,
+  isGuarded: false,
   networks: new Map(),
   pools: [],
   prefixes: new Map(),
@@ -111,6 +114,7 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const peers: BgpPeer[] = [];
   const tenants = new Map<string, TenantRecord>();
   const isRaised = Number(items.get(levelKey)) >= levels.own;
+  const encryption = encryptionOf(items.get(encryptionKey), isRaised);
   const add = (network: NetworkRecord) =>
     networks.set(network.name, isRaised ? withClosedDefaults(network) : network);
   let damaged = 0;
@@ -147,7 +151,8 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     peers,
     tenants: tenancy.tenants,
     tenancy,
-    encryption: encryptionOf(items.get(encryptionKey), isRaised),
+    encryption,
+    isGuarded: isRaised && encryption === "on" && nodes.values().some(({ fabric }) => fabric?.tenant !== undefined),
     damaged,
   };
 }

@@ -19,6 +19,7 @@ interface Fabric {
   readonly nodes: ReadonlyMap<string, Pick<NodeRecord, "fabric">>;
   readonly networks: ReadonlyMap<string, { readonly backend: string }>;
   readonly encryption?: EncryptionSetting;
+  readonly isGuarded?: boolean;
 }
 
 const privilegedPortMax = 1023;
@@ -35,9 +36,10 @@ export function tunnelPortsOf(view: Fabric, self: string): TunnelPorts {
   return { ...ports, own: listens ? [own] : [] };
 }
 
-function portsOfAll({ nodes, networks, encryption = "unset" }: Fabric): Omit<TunnelPorts, "own"> {
+function portsOfAll({ nodes, networks, encryption = "unset", isGuarded }: Fabric): Omit<TunnelPorts, "own"> {
   const members = [...nodes.values()].flatMap(({ fabric }) => fabric ?? []);
   const usesWireguard =
+    isGuarded ||
     members.some(({ wireguard }) => isPublic(wireguard)) ||
     (encryption !== "unset" && members.some(hasPublicAddress)) ||
     networks.values().some((network) => backendOf(network)?.encrypts);

@@ -77,6 +77,8 @@ export class NodeIpam {
   #wasOpen: boolean;
   #timer: Timer | undefined;
   #kept: () => ReadonlySet<Ip> = () => new Set();
+  #holds = () => false;
+  #heldUntilMs = Number.NEGATIVE_INFINITY;
 
   private constructor(options: NodeIpamOptions, queue: CommitQueue) {
     this.#options = options;
@@ -89,14 +91,16 @@ export class NodeIpam {
   /** Reads the journal. @throws what the journal throws */
   static async open(options: NodeIpamOptions): Promise<NodeIpam> {
     const { clock, bootClock, quarantineMs = quarantineDefaultMs, marginMs } = options;
+    let ipam: NodeIpam | undefined;
     const context = () => ({
       nowMs: clock.monotonicMs(),
       wallMs: clock.wallMs(),
       boot: bootClock.now(),
       quarantineMs,
       marginMs,
+      isHolding: ipam !== undefined && ipam.#isHolding(quarantineMs),
     });
-    const ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
+    ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
     const action = "maintain the node's blocks";
     // The row `journal` reports a failed write. A slow one must not delay the next look at the fence.
     const onFailure = (error: unknown) => isDefect(error) && reportDefect(action, error);
@@ -142,6 +146,11 @@ export class NodeIpam {
    */
   keep(addresses: () => ReadonlySet<Ip>): void {
     this.#kept = addresses;
+  }
+
+  /** While `holds` returns true, and for the length of a quarantine afterwards, no quarantine ends. */
+  holdQuarantines(holds: () => boolean): void {
+    this.#holds = holds;
   }
 
   /** Returns the released leases, if any. The addresses go into quarantine before they are reused. */
@@ -371,6 +380,12 @@ export class NodeIpam {
       const block = blockHolding(this.#queue.state, ip);
       return block?.claim.network === network && cellOf(block, ip) === "free";
     });
+  }
+
+  #isHolding(quarantineMs: number): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#holds()) this.#heldUntilMs = nowMs + quarantineMs;
+    return nowMs < this.#heldUntilMs;
   }
 
   #tickMs(): number {

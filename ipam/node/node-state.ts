@@ -42,6 +42,8 @@ export interface StepContext {
   readonly wallMs: number;
   readonly boot: BootInstant;
   readonly quarantineMs: number;
+  /** No quarantine ends. */
+  readonly isHolding?: boolean;
   /** Replaces the margin that fits the lease. */
   readonly marginMs: number | undefined;
 }

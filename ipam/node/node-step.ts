@@ -31,7 +31,7 @@ export const renewalJournalIntervalMs = 5 * 60 * 1000;
 
 export function step(before: NodeState, input: NodeInput, context: StepContext): NodeStep {
   const draft = new StateDraft(before, context);
-  endQuarantines(draft, context.nowMs);
+  if (!context.isHolding) endQuarantines(draft, context.nowMs);
   const effects = [...dispatch(draft, input, context)];
   return { state: draft.state, changes: draft.changes, effects };
 }

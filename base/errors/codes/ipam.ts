@@ -2,7 +2,7 @@
 export const ipamCodes = [
   /**
    * Another container holds the requested address, the address lies in another node's block, or it is still in
-   * quarantine (30 s after its last use). The message says which.
+   * quarantine (30 s after its last use, or longer on a node that has policies and no server). The message says which.
    * Fix: Request another address, or release this one first.
    */
   "IPAM_ADDRESS_IN_USE",

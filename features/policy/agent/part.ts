@@ -55,6 +55,10 @@ export const policyPart = agentPart({
       log,
     });
     policies.restore(teardown);
+    // Other nodes admit a released address as its previous container until a server tells them otherwise.
+    dataplane.ipam.holdQuarantines(
+      () => !client.state.connected && policies.all.length > 0 && dataplane.view.nodes.size > 1,
+    );
     return {
       value: policies,
       start: () => policies.start(teardown),

@@ -30,7 +30,9 @@ export const encryptionPart = serverPart({
             const plainOf = (node: string) => reports.share(node, share.name, share.shape)?.value.nodes ?? [];
             return closingSteps({
               setting,
-              tenantMachines: registry.nodes().flatMap(({ name, fabric }) => (fabric?.tenant === undefined ? [] : name)),
+              tenantMachines: registry
+                .nodes()
+                .flatMap(({ name, fabric }) => (fabric?.tenant === undefined ? [] : name)),
               plain: new Map(registry.nodes().map(({ name }) => [name, plainOf(name)])),
             });
           },

@@ -40,7 +40,11 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
     return ports ? [`a relay carries the path to ${node}; for a direct one, open ${ports}`] : [];
   });
   const lead = [
-    sites.view.isGuarded ? "on between all nodes, because a tenant has a machine" : setting === "on" ? "on between public addresses" : setting,
+    sites.view.isGuarded
+      ? "on between all nodes, because a tenant has a machine"
+      : setting === "on"
+        ? "on between public addresses"
+        : setting,
     ...(isAccepted && exposed.setting ? [`not encrypted to ${nodesOf(exposed.setting)}`] : []),
     ...(link.length > 0 ? [`not encrypted on the common link with ${nodesOf(link)}`] : []),
     ...relayed.slice(0, 1),

@@ -73,7 +73,8 @@ export class Sites {
     // Only public addresses on one link make one site, because all nodes must come to the same result.
     const isOneLink =
       all.every(hasPublicAddress) && this.others.values().every(({ reach }) => reach === "link");
-    this.areSeveral = view.isGuarded || this.hasEdge || (view.encryption !== "unset" && this.hasPublicAddress && !isOneLink);
+    this.areSeveral =
+      view.isGuarded || this.hasEdge || (view.encryption !== "unset" && this.hasPublicAddress && !isOneLink);
     this.#allSenders = this.#sendersExcept(new Set());
   }
 
@@ -86,7 +87,17 @@ export class Sites {
         .map(({ cidr }) => cidr)
         .concat(further?.get(name) ?? []);
       const far = this.areSeveral ? this.others.get(name) : undefined;
-      return [{ ...wireguard, name, epoch, underlay, prefixes, ...(far && { far }), ...(this.view.isGuarded && { isGuarded: true }) }];
+      return [
+        {
+          ...wireguard,
+          name,
+          epoch,
+          underlay,
+          prefixes,
+          ...(far && { far }),
+          ...(this.view.isGuarded && { isGuarded: true }),
+        },
+      ];
     });
   }
 
@@ -101,7 +112,8 @@ export class Sites {
       const facts = {
         ...(ports && { ports }),
         ...(isEncrypted && { carriesFrames: true as const }),
-        ...(this.view.isGuarded && (rule === "open" || rule === "proof") && { carriesFrames: true as const, isSealed: true as const }),
+        ...(this.view.isGuarded &&
+          (rule === "open" || rule === "proof") && { carriesFrames: true as const, isSealed: true as const }),
         ...(rule === "sealed" && { isSealed: true as const }),
       };
       return [{ ...(known.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel: { ...tunnel, ...facts } }];
@@ -123,7 +135,9 @@ export class Sites {
     // A tenant's machine must not keep the direct paths open by staying on VXLAN.
     const closesDirect =
       this.view.isGuarded &&
-      this.#nodes.entries().every(([name, node]) => node.tenant !== undefined || node.isRevoked || isClosed(name));
+      this.#nodes
+        .entries()
+        .every(([name, node]) => node.tenant !== undefined || node.isRevoked || isClosed(name));
     return {
       ...this.#sendersExcept(new Set(this.#nodes.keys().filter(isClosed))),
       segmentNodes,

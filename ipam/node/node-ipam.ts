@@ -98,7 +98,7 @@ export class NodeIpam {
       boot: bootClock.now(),
       quarantineMs,
       marginMs,
-      isHolding: ipam !== undefined && ipam.#isHolding(quarantineMs),
+      isHolding: ipam ? ipam.#isHolding(quarantineMs) : false,
     });
     ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
     const action = "maintain the node's blocks";

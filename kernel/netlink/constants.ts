@@ -77,7 +77,12 @@ export const linkSettings = [
   {
     family: 2,
     array: 1,
-    places: { "ipv4/forwarding": 0, "ipv4/rp_filter": 7, "ipv4/src_valid_mark": 23, "ipv4/route_localnet": 25 },
+    places: {
+      "ipv4/forwarding": 0,
+      "ipv4/rp_filter": 7,
+      "ipv4/src_valid_mark": 23,
+      "ipv4/route_localnet": 25,
+    },
   },
   {
     family: 10,

@@ -61,7 +61,11 @@ export async function observeSysctls(kernel: Kernel): Promise<ReadonlyMap<string
   return new Map(values.flatMap(([key, value]) => (key && value !== undefined ? [[key, value]] : [])));
 }
 
-export function planSysctls(desired: NodeDesired, observed: NodeObserved, entries: EntryTable = new Map()): KernelOperation[] {
+export function planSysctls(
+  desired: NodeDesired,
+  observed: NodeObserved,
+  entries: EntryTable = new Map(),
+): KernelOperation[] {
   const { sysctls } = observed;
   const at = (path: Path) => sysctls.get(sysctlKey(path));
   const forwarded = forwardedFamilies(desired);

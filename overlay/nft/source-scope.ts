@@ -84,7 +84,10 @@ export function sourceSets(input: SourceInput): NftObject[] {
   ];
 }
 
-function poolSets({ networks: all, sharedPools = [], routedPools = [], vxlanSenders }: SourceInput, family: Family) {
+function poolSets(
+  { networks: all, sharedPools = [], routedPools = [], vxlanSenders }: SourceInput,
+  family: Family,
+) {
   const networks = all.map((network) => ({
     ...network,
     pools: network.pools.filter((pool) => cidrFamily(pool) === family),

@@ -100,7 +100,11 @@ export async function observe(
   const paths = await cache.paths(kernel, desired, foreignState(links, addresses, main, rules.flat()));
   const further = await Promise.all(Object.values(extensionTables).map((table) => kernel.routes({ table })));
   if (rules.flat().some(({ priority }) => priority === flushGuard.priority))
-    further.push((await kernel.routes({ protocol: routeProtocol })).filter(({ table }) => table >= flushGuard.firstTable));
+    further.push(
+      (await kernel.routes({ protocol: routeProtocol })).filter(
+        ({ table }) => table >= flushGuard.firstTable,
+      ),
+    );
   const routes = [...main, ...pools, ...announced, ...encrypted, ...local, ...further.flat()];
   const dumps = { links, addresses, routes, neighbours, fdb, rules: rules.flat() };
   const hostRouting = hostRoutingOf([...main, ...fallback], dumps.rules);

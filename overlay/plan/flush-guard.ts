@@ -32,7 +32,9 @@ export function flushGuardEntries({ networks, endpoints }: NodeDesired): TableEn
       ofTenant.map(([inLink]) => ({ family, priority, inLink, fwmark: 0, fwmask, table, protocol })),
     );
     return [
-      ...others.map((to) => ({ kind: "route", route: { to, type: "unreachable", protocol, table } }) as const),
+      ...others.map(
+        (to) => ({ kind: "route", route: { to, type: "unreachable", protocol, table } }) as const,
+      ),
       ...rules.map((rule) => ({ kind: "rule", rule }) as const),
     ];
   });

@@ -325,7 +325,10 @@ export class MeshPeer {
   get #isGuardedNeighbour(): boolean {
     const { name, far, isGuarded = false } = this.#member;
     const { rule = "open", address } = far ?? {};
-    return isGuarded && (rule === "open" || rule === "proof" || address === this.#context.contacts.of(name).answeredAt);
+    return (
+      isGuarded &&
+      (rule === "open" || rule === "proof" || address === this.#context.contacts.of(name).answeredAt)
+    );
   }
 
   get #whyNotVxlan(): string {

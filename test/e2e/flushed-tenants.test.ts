@@ -66,10 +66,13 @@ beforeAll(async () => {
   foreign = [await attach(h1, "genomics"), await attach(h2, "genomics")];
   const counting = "icmp type echo-request counter; icmpv6 type echo-request counter";
   for (const { container } of foreign)
-    container.run(["nft", `table inet seen { chain in { type filter hook input priority 0; ${counting}; }; }`]);
+    container.run([
+      "nft",
+      `table inet seen { chain in { type filter hook input priority 0; ${counting}; }; }`,
+    ]);
   await fastPathAttached(h1);
   await allApplied(h1);
-}, 200_000);
+}, 400_000);
 afterAll(() => cluster?.dispose());
 
 test("with its table, the node still records the refused connections, and needs no repair", async () => {

@@ -228,7 +228,8 @@ test("with encryption, it cannot pose as another node on a direct path or by VXL
   const victims = targets.filter(({ network }) => ["auto", "vxlan", "direct"].includes(network));
   const clients = new Map<Workload, Workload>();
   for (const to of [...victims, target("bridge")]) clients.set(to, await attach(lost, to.network));
-  const mac = (host: Host, link: string) => /link\/ether (\S+)/.exec(host.run(["ip", "link", "show", link]))?.[1];
+  const mac = (host: Host, link: string) =>
+    /link\/ether (\S+)/.exec(host.run(["ip", "link", "show", link]))?.[1];
   const vni = /vxlan id (\d+)/.exec(h1.run(["ip", "-d", "link", "show", "heddle0"]))?.[1];
   // A second namespace on the machine's link, so that its agent repairs nothing. It never answers for the forged addresses.
   const forger = cluster.container(near);
@@ -264,7 +265,11 @@ test("with encryption, it cannot pose as another node on a direct path or by VXL
 
   ask("encryption", "on");
   for (const host of [h1, lost])
-    await waitFor("WireGuard alone", () => !host.run(["nft", "list set inet heddle direct4"]).includes("elements"), 120_000);
+    await waitFor(
+      "WireGuard alone",
+      () => !host.run(["nft", "list set inet heddle direct4"]).includes("elements"),
+      120_000,
+    );
   expect([await byLink(), await byTunnel()]).toEqual([[], []]);
   for (const [to, client] of clients) await talks(client.container, to);
   for (const to of victims) await talks(lost, to);

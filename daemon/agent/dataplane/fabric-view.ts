@@ -152,7 +152,8 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     tenants: tenancy.tenants,
     tenancy,
     encryption,
-    isGuarded: isRaised && encryption === "on" && nodes.values().some(({ fabric }) => fabric?.tenant !== undefined),
+    isGuarded:
+      isRaised && encryption === "on" && nodes.values().some(({ fabric }) => fabric?.tenant !== undefined),
     damaged,
   };
 }

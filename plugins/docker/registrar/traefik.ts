@@ -96,7 +96,11 @@ export function assertRoutable(facts: ContainerFacts, hasPort: boolean, isInInte
       "add the label traefik.http.services.NAME.loadbalancer.server.port",
     );
   if (isInInternalNetwork)
-    throw refused(facts, "Heddle routes no outside request into an internal network", "add a network that is not internal");
+    throw refused(
+      facts,
+      "Heddle routes no outside request into an internal network",
+      "add a network that is not internal",
+    );
 }
 
 /**

@@ -31,7 +31,6 @@ import {
   wireguardLinkName,
 } from "../../overlay/index.ts";
 import { refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
-import { closingPaths, encryptionComponents } from "./encryption-status.ts";
 import { FirewallWatch } from "./firewall-watch.ts";
 import type { KeyChange } from "./key-change.ts";
 import { Sites } from "./sites.ts";
@@ -95,6 +94,8 @@ export class NodeWireguard {
   /** Another node with the published key, which a server of an earlier release has accepted. */
   #keySharedWith: string | undefined;
   #further: FurtherTraffic = { prefixes: new Map(), wanted: [] };
+  /** Loaded only in a fabric that has the row `encryption`. */
+  #encryptionStatus: typeof import("./encryption-status.ts") | undefined;
   #keyCheck: Timer | undefined;
   #keyProblem: Fault | undefined;
 
@@ -144,8 +145,8 @@ export class NodeWireguard {
   /** The nodes whose plain paths the finish of the upgrade closes. */
   get closingPaths(): readonly string[] {
     const sites = this.#sites;
-    if (!sites?.hasPublicAddress || sites.view.isRaised) return [];
-    return closingPaths({
+    if (!sites?.hasPublicAddress || sites.view.isRaised || !this.#encryptionStatus) return [];
+    return this.#encryptionStatus.closingPaths({
       sites,
       remotes: this.#remotes,
       networks: this.#networks,
@@ -222,21 +223,24 @@ export class NodeWireguard {
     });
   }
 
-  components(): readonly ComponentStatus[] {
+  async components(): Promise<readonly ComponentStatus[]> {
+    await this.#loadEncryptionStatus();
     const refusal = this.#published?.isRelayRefused
       ? [refusedRelayComponent(this.#options.identity.name, this.#isEphemeral)]
       : [];
     const { engine, problem } = this.#mesh?.status ?? {};
     const fault = problem && faultOfMessage(problem);
-    const encryption = this.#sites
-      ? encryptionComponents({
-          sites: this.#sites,
-          remotes: this.#remotes,
-          networks: this.#networks,
-          paths: this.paths,
-          ownFault: engine === undefined ? fault : this.#firewall.verdict === "drops" ? filtered : undefined,
-        })
-      : [];
+    const encryption =
+      this.#sites && this.#encryptionStatus
+        ? this.#encryptionStatus.encryptionComponents({
+            sites: this.#sites,
+            remotes: this.#remotes,
+            networks: this.#networks,
+            paths: this.paths,
+            ownFault:
+              engine === undefined ? fault : this.#firewall.verdict === "drops" ? filtered : undefined,
+          })
+        : [];
     // A host that VXLAN connects is ready without WireGuard; the row `encryption` has its problem.
     if (!this.#isNeeded || this.#managesWithout) return [...encryption, ...refusal];
     const components = wireguardComponents({
@@ -272,6 +276,11 @@ export class NodeWireguard {
   get #managesWithout(): boolean {
     const lacksDevice = this.#mesh?.status.engine === undefined;
     return this.#isOptional && lacksDevice && !this.#remotes.some(({ tunnel }) => tunnel?.avoidsVxlan);
+  }
+
+  async #loadEncryptionStatus(): Promise<void> {
+    if (this.#sites?.hasPublicAddress || this.#sites?.areSeveral)
+      this.#encryptionStatus ??= await import("./encryption-status.ts");
   }
 
   async #readRoutes(): Promise<void> {
@@ -316,6 +325,7 @@ export class NodeWireguard {
     );
     const isAskedFor = sites.hasEdge || sites.hasEncryptedNetwork;
     this.#sites = sites;
+    detach("load the status of encryption", this.#loadEncryptionStatus());
     this.#isNeeded = isAskedFor || sites.areSeveral;
     this.#isOptional = !isAskedFor;
     this.#firewall.follow(sites.areSeveral && view.encryption === "on" ? view.pools : undefined);

@@ -15,7 +15,7 @@ import type { MeshMessage } from "./mesh-message.ts";
 import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
 import { PeerRest } from "./peer-rest.ts";
-import { type VxlanVerdict, vxlanVerdict } from "./vxlan-rule.ts";
+import { type VxlanVerdict, vxlanVerdict } from "./vxlan-verdict.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
 const internetMtu = wireguardMtu(1500);

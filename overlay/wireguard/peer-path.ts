@@ -12,8 +12,8 @@
  */
 import type { PathChoice } from "../path/path-history.ts";
 import { wireguardLimits } from "./limits.ts";
-import type { Permission } from "./vxlan-rule.ts";
 import { VxlanUse } from "./vxlan-use.ts";
+import type { Permission } from "./vxlan-verdict.ts";
 
 const { silentRoundsMax, proofRounds, proofRoundsMax, spareRelayRounds } = wireguardLimits;
 

@@ -1,14 +1,8 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { Link, Route } from "../../kernel/index.ts";
-import {
-  containerBridges,
-  type PairFacts,
-  reachOf,
-  specificRoutes,
-  vxlanRule,
-  vxlanVerdict,
-} from "./vxlan-rule.ts";
+import { containerBridges, type PairFacts, reachOf, specificRoutes, vxlanRule } from "./vxlan-rule.ts";
+import { vxlanVerdict } from "./vxlan-verdict.ts";
 
 /** `routes` has the form `10.0.0.0/8 via 10.0.0.1, 10.1.0.0/24, 172.17.0.0/16 dev docker0`. */
 function reach(own: string, other: string, routes = "", { zone = "default", server = "" } = {}) {

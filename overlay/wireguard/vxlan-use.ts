@@ -8,7 +8,7 @@
  *   other node says through WireGuard that it has left too. Only an expiring permission ends without these answers.
  */
 import { wireguardLimits } from "./limits.ts";
-import type { Permission } from "./vxlan-rule.ts";
+import type { Permission } from "./vxlan-verdict.ts";
 
 const { silentRoundsMax, proofRounds, drainRounds, guessRounds, graceRounds } = wireguardLimits;
 

@@ -50,6 +50,7 @@ const lazy = [
   "features/sets/routes.ts",
   "features/sets/sets.ts",
   "features/trace/hops/",
+  "features/wireguard/encryption-status.ts",
   "host/firewalls/known/walk.ts",
   "node_modules/@grpc/",
   "node_modules/@peculiar/",

@@ -15,7 +15,7 @@ import type { MeshMessage } from "./mesh-message.ts";
 import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
 import { PeerRest } from "./peer-rest.ts";
-import { type VxlanVerdict, vxlanVerdict } from "./vxlan-rule.ts";
+import { type VxlanVerdict, vxlanVerdict } from "./vxlan-verdict.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
 const internetMtu = wireguardMtu(1500);
@@ -213,7 +213,7 @@ export class MeshPeer {
     this.#nextEndpoint ??= this.#endpoints.advance({
       node,
       isNear,
-      isForeign: !vxlan.isProbed && node.far?.reach !== "public",
+      isForeign: !vxlan.isProbed && node.far?.reach !== "public" && !this.#isGuardedNeighbour,
       peer: this.#current,
       seenAt: [...this.#seenAt.values()],
     });
@@ -306,7 +306,7 @@ export class MeshPeer {
 
   #verdict(usesVxlan = !this.path.vxlan.isAvoided): VxlanVerdict {
     const { contacts, hasDevice, hasRelay, isFiltered } = this.#context;
-    const { name, far } = this.#member;
+    const { name, far, isGuarded } = this.#member;
     const { hasMet = false, answeredAt } = contacts.of(name);
     return vxlanVerdict(far?.rule ?? "open", far?.reach ?? "link", {
       hasMet,
@@ -317,11 +317,23 @@ export class MeshPeer {
       hasRelay,
       usesVxlan,
       isFiltered: isFiltered(),
+      isGuarded,
     });
+  }
+
+  /** True if VXLAN would reach the member, and is closed only because of a tenant's machine. */
+  get #isGuardedNeighbour(): boolean {
+    const { name, far, isGuarded = false } = this.#member;
+    const { rule = "open", address } = far ?? {};
+    return (
+      isGuarded &&
+      (rule === "open" || rule === "proof" || address === this.#context.contacts.of(name).answeredAt)
+    );
   }
 
   get #whyNotVxlan(): string {
     if (this.path.vxlan.isProbed) return "VXLAN does not pass";
+    if (this.#isGuardedNeighbour) return "a tenant's machine could forge VXLAN";
     return this.#member.far?.reach === "public"
       ? "VXLAN between public addresses would be readable"
       : "its private address is of another site";

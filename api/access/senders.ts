@@ -25,6 +25,11 @@ export function fromPort(request: ApiRequest): ApiRequest {
   return changed(request, { headers: { ...request.headers, [nodeHeader]: undefined } });
 }
 
+/** Returns true for a request that has arrived at a socket of this process, and not through another node. */
+export function isFromOwnSocket({ headers, node }: ApiRequest): boolean {
+  return headers[nodeHeader] === "true" && node === undefined;
+}
+
 /** Root can still find out why no server responds, although its token cannot be checked then. */
 const uncheckedRights = new Rights({
   accessor: "unchecked",

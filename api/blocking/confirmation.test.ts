@@ -4,7 +4,7 @@ import { registryLimits } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { DistantStore } from "../../test/fakes/distant-store.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { startApi, until } from "../../test/fixtures/api.ts";
+import { firstToken, startApi, until } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
 import { guardedApi } from "../../test/fixtures/guarded-api.ts";
 import { ApiClient } from "../client/client.ts";
@@ -80,9 +80,8 @@ describe("with the store", () => {
     ["GET", "/v1/heddle/acl/rights?stale", 200],
     ["PUT", "/v1/kv/k", 200],
   ])("%s %s accepts a token that another server has just created", async (method, target, status) => {
-    const { near, far } = await servers({ acl: "deny" });
-    const { SecretID } = JSON.parse((await near("PUT", "/v1/acl/bootstrap")).text);
-    expect((await far(method, target, "", SecretID)).status).toBe(status);
+    const { first, far } = await servers({ acl: "deny" });
+    expect((await far(method, target, "", await firstToken(first))).status).toBe(status);
   });
 
   test.each([
@@ -90,8 +89,8 @@ describe("with the store", () => {
     ["PUT", "/v1/kv/k", ""],
     ["PUT", "/v1/txn?stale", '[{"KV":{"Verb":"set","Key":"k"}}]'],
   ])("%s %s refuses a token that another server has just deleted", async (method, target, body) => {
-    const { near, far } = await servers({ acl: "deny" });
-    const { SecretID: root } = JSON.parse((await near("PUT", "/v1/acl/bootstrap")).text);
+    const { first, near, far } = await servers({ acl: "deny" });
+    const root = await firstToken(first);
     const spec = '{"Policies":[{"Name":"global-management"}]}';
     const { SecretID, AccessorID } = JSON.parse((await far("PUT", "/v1/acl/token", spec, root)).text);
     await near("DELETE", `/v1/acl/token/${AccessorID}`, "", root);
@@ -102,7 +101,7 @@ describe("with the store", () => {
     /** A token whose role has a policy, and a key that its session has locked and released. */
     async function withToken() {
       const all = await servers({ acl: "deny" });
-      const { SecretID: root } = JSON.parse((await all.near("PUT", "/v1/acl/bootstrap")).text);
+      const root = await firstToken(all.first);
       const change = async (method: string, path: string, body?: object) =>
         JSON.parse((await all.near(method, `/v1/${path}`, JSON.stringify(body), root)).text);
       const rules = (access: string) => ({ Name: "p", Rules: `key "k" { policy = "${access}" }` });
@@ -171,7 +170,7 @@ describe("with the store", () => {
   describe("a new session", () => {
     async function withToken() {
       const all = await servers({ acl: "deny" });
-      const { SecretID: root } = JSON.parse((await all.near("PUT", "/v1/acl/bootstrap")).text);
+      const root = await firstToken(all.first);
       const change = async (path: string, body: object) =>
         JSON.parse((await all.near("PUT", `/v1/${path}`, JSON.stringify(body), root)).text);
       await change("acl/policy", { Name: "p", Rules: 'session "n1" { policy = "write" }' });

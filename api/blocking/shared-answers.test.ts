@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { startApi, until } from "../../test/fixtures/api.ts";
+import { firstToken, startApi, until } from "../../test/fixtures/api.ts";
 import { type ApiRequest, type ApiResponse, type ByteStream, isByteStream } from "../http/request.ts";
 import { fanoutLimits } from "./limits.ts";
 import { turn } from "./turns.ts";
@@ -84,8 +84,8 @@ describe("blocking queries for one change", () => {
   });
 
   test("share answers and events between tokens only if their rules are equal", async () => {
-    const { get, put, write, registry, waiting } = await start({ acl: "deny" });
-    const root = `?token=${(await put("/v1/acl/bootstrap")).SecretID}`;
+    const { get, put, write, registry, waiting, handle } = await start({ acl: "deny" });
+    const root = `?token=${await firstToken({ handle })}`;
     for (const Name of ["a", "b"])
       await put(`/v1/acl/policy${root}`, { Name, Rules: `key "${Name}" { policy = "read" }` });
     const tokens: { SecretID: string; AccessorID: string }[] = [];

@@ -2,7 +2,7 @@
 import Consul from "consul";
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
-import { agentSelf, startApi } from "../../test/fixtures/api.ts";
+import { agentSelf, firstToken, startApi } from "../../test/fixtures/api.ts";
 import { routesOf } from "../create-api.ts";
 
 async function start(acl: "allow" | "deny" = "deny", heartbeatEveryMs?: number) {
@@ -18,7 +18,7 @@ async function start(acl: "allow" | "deny" = "deny", heartbeatEveryMs?: number) 
     const json = () => JSON.parse(text) as Record<string, string>;
     return { status: response.status, text, json, headers: response.headers };
   };
-  const root = (await call("PUT", "/v1/acl/bootstrap")).json()["SecretID"] ?? "";
+  const root = await firstToken(api);
   const tokenFor = async (rules: string) => {
     const policy = (
       await call("PUT", "/v1/acl/policy", root, { Name: `p${Math.random()}`.replace(".", ""), Rules: rules })

@@ -1,7 +1,7 @@
 /** Clients cannot write the records that agents keep for themselves, by any route and with any token. */
 import { describe, expect, test } from "vitest";
 import { containerNameKind, defaultAgentLimits, planService } from "../../registry/index.ts";
-import { startApi } from "../../test/fixtures/api.ts";
+import { firstToken, startApi } from "../../test/fixtures/api.ts";
 
 const group = "0123456789abcdef.policy-peers";
 const member = { id: "policy-peers:0123456789abcdef:10.1.0.5", name: group };
@@ -19,7 +19,7 @@ async function start(acl: "deny" | undefined) {
     });
     return { status: response.status, text: await response.text() };
   };
-  const root: string = acl ? JSON.parse((await send("acl/bootstrap", {}, "")).text).SecretID : "";
+  const root = acl ? await firstToken(api) : "";
   for (const record of [member, containerName])
     await api.state.registerService({ ...record, kind: containerNameKind, address: "10.1.0.5" });
   await api.state.registerService({ name: "web", meta: marks });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { startApi } from "../../test/fixtures/api.ts";
+import { firstToken, startApi } from "../../test/fixtures/api.ts";
 import type { LocalBackend } from "./fabric-backend.ts";
 
 test.each([
@@ -12,14 +12,14 @@ test.each([
     callers.push(caller);
     return { from: { kind: "node", address: "192.0.2.1" }, hops: [] };
   };
-  const { http } = await startApi({ acl: "deny", local: { trace } as LocalBackend });
+  const { http, handle } = await startApi({ acl: "deny", local: { trace } as LocalBackend });
   const send = async (method: string, path: string, token: string, body: object) => {
     const request = { method, headers: { "X-Consul-Token": token }, body: JSON.stringify(body) };
     return (await (await fetch(`http://127.0.0.1:${http.port}/v1/${path}`, request)).json()) as {
       SecretID: string;
     };
   };
-  const { SecretID: root } = await send("PUT", "acl/bootstrap", "", {});
+  const root = await firstToken({ handle });
   await send("PUT", "acl/policy", root, { Name: "tracer", Rules });
   const { SecretID: token } = await send("PUT", "acl/token", root, { Policies: [{ Name: "tracer" }] });
   await send("POST", "heddle/trace", token, { from: "n1", to: "127.0.0.1", port: 22 });

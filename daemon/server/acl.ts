@@ -72,7 +72,7 @@ export function serverAcl(
 }
 
 /**
- * Runs before the listeners open, so that no client can bootstrap first.
+ * Runs before the listeners open, so that the token is valid from the first request.
  * @param secret or the error for its missing file, which matters only while the store is not bootstrapped
  * @throws REGISTRY_INVALID, that error
  */

@@ -19,10 +19,13 @@ beforeAll(async () => {
   await cluster.registered(h2, { ID: "web", Name: "web", Address: "10.1.1.1", Port: 80 });
   await cluster.resolvesAfterBarrier("web.service.consul", ["10.1.1.1"]);
   await restartServer();
-  root = await waitFor("the first token", async () => {
-    const { status, body } = await cluster.http(h1, "PUT", "/v1/acl/bootstrap");
-    return status === 200 ? (JSON.parse(body) as { SecretID: string }).SecretID : undefined;
-  });
+  for (const host of [h1, h2]) {
+    const put = ["curl", "-s", "-XPUT", "-H", "X-Heddle-From-Node: true"];
+    const refusal = () => host.run([...put, "127.0.0.1:8500/v1/acl/bootstrap"]);
+    await waitFor("the port to refuse the first token", () => refusal().includes("as root on a server's host"));
+  }
+  expect(h2.tryRun(h2.heddle("acl", "bootstrap")).stderr).toContain("as root on a server's host");
+  root = (cluster.fabric.ask(h1, "acl", "bootstrap") as { SecretID: string }).SecretID;
 });
 afterAll(() => cluster?.dispose());
 

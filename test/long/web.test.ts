@@ -255,8 +255,8 @@ test("behind a proxy with a prefix, tokens tell hidden from empty, and a lost pr
   );
   h1.start(["nginx", "-e", "stderr", "-c", config]);
   const proxy = "http://127.0.0.1:8080/heddle";
-  const { SecretID } = JSON.parse(await waitFor("a token", () => http("PUT", `${proxy}/v1/acl/bootstrap`)));
-  await http("PUT", `${proxy}/v1/kv/secret`, "1", SecretID);
+  const { SecretID } = JSON.parse(h1.run(heddleCommand("acl", "bootstrap", ...places.slice(0, 2), "--json")));
+  await waitFor("the proxy", () => http("PUT", `${proxy}/v1/kv/secret`, "1", SecretID));
 
   const page = await open(`${proxy}/`);
   await see(page, "No permission to read the status of the fabric.");

@@ -120,7 +120,7 @@ export class PlainHttp implements FurtherListener {
   }
 }
 
-/** The bootstrap needs no token, and returns one with all rights. The router accepts several spellings of its path. */
+/** A server of the previous release gives the first token to any client. The router accepts several spellings of its path. */
 function isBootstrap(target: string): boolean {
   return !target.startsWith("/v1/kv/") && percentDecode(pathOf(target)).includes("/v1/acl/bootstrap");
 }

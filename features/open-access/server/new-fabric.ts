@@ -40,7 +40,7 @@ export async function decideDnsRights(
   });
 }
 
-/** Without a first token, the bootstrap is closed, because any process of a node could call it. */
+/** A fabric that needs no first token counts as bootstrapped, so that an unknown token gets the usual `ACL not found`. */
 function denial(hasFirstToken: boolean): readonly Write[] {
   const put = (key: string, text: string): Write => ({ op: "put", key, value: Buffer.from(text) });
   return [put(aclModeKey, "deny"), ...(hasFirstToken ? [] : [put(bootstrapKey, "")])];

@@ -6,6 +6,7 @@ import { AclSweeper, AclWriter } from "../../../../registry/index.ts";
 import { MemoryStore, RunningTime } from "../../../../store/index.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { startApi } from "../../../../test/fixtures/api.ts";
+import { fromNode } from "../../../access/senders.ts";
 
 const Policies = [{ Name: "keys" }];
 const Roles = [{ Name: "deploy" }];
@@ -232,9 +233,10 @@ describe("in the store", () => {
 });
 
 test("an outdated token is told to bootstrap, and does not prevent it", async () => {
-  const { client } = await startApi({ acl: "deny" });
+  const { client, handle } = await startApi({ acl: "deny" });
   expect((await client.exchange("GET", "/v1/acl/tokens?token=old")).body.toString()).toContain(
     "must be bootstrapped",
   );
-  expect((await client.exchange("PUT", "/v1/acl/bootstrap?token=old")).status).toBe(200);
+  const request = { method: "PUT", target: "/v1/acl/bootstrap?token=old", headers: {}, body: Buffer.of() };
+  expect((await handle(fromNode(request))).status).toBe(200);
 });

@@ -7,6 +7,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileCacheOf } from "../compile-cache.ts";
+import { hideSecrets } from "../process-name.ts";
 import { CodeCache, type Compile } from "./code-cache.ts";
 import { isCurrent } from "./inputs.ts";
 
@@ -25,6 +26,7 @@ type Program = typeof import("../run-program.ts");
 const unsettledStatus = 13;
 
 export async function launchProgram(entry: Entry): Promise<void> {
+  hideSecrets();
   const bundle = dirname(entry.filename);
   const root = join(bundle, "..", "..");
   if (process.argv[2] === "--precompile") return precompile(entry);

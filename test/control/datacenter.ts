@@ -105,6 +105,7 @@ export class TestDatacenter {
       federation,
       issuer,
       http,
+      handle: api,
       close,
       linkStore: federation.linkStore,
       address: await control.listen(listen),

@@ -17,6 +17,7 @@ import { serverTls } from "../../control/trust/server-tls.ts";
 import { failbackLimits } from "../../registry/index.ts";
 import { parseRecord, putRecord, RunningTime } from "../../store/index.ts";
 import { runFor } from "../fakes/running-time.ts";
+import { firstToken } from "../fixtures/api.ts";
 import { type DatacenterServer, TestDatacenter } from "./datacenter.ts";
 
 const web = "/v1/health/service/web?dc=dc2";
@@ -172,7 +173,7 @@ describe("reads over a link", () => {
 
   test("apply the caller's rights in this datacenter", async () => {
     const { here } = await linked({ acl: "deny" });
-    const { SecretID } = (await here.http("PUT", "/v1/acl/bootstrap")).json();
+    const SecretID = await firstToken(here);
     await here.http("POST", `/v1/query?token=${SecretID}`, {
       Name: "q",
       Service: { Service: "web", Failover: { NearestN: 1 } },

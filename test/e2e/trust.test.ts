@@ -1,8 +1,9 @@
 /** Nodes join with a token over mutual TLS, may act only for themselves, and lose access when revoked. */
+import { randomUUID } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { waitFor } from "../lab/command.ts";
+import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
@@ -45,6 +46,20 @@ test("token create names the server's address, and keeps the secret out of stand
   expect(stderr).toContain("Replace TOKEN with the line on standard output");
   expect(stderr).not.toContain(stdout.trim());
   expect(stderr).not.toMatch(/HOST|must listen/);
+});
+
+test("no command line shows a token to other users", async () => {
+  const lineOf = ({ pid }: Background) => readFileSync(`/proc/${pid}/cmdline`, "utf8");
+  expect(lineOf(cluster.fabric.agent(h2))).toMatch(/^heddle agent .* --join-token \*\*\* /);
+  const { token } = cluster.fabric.ask(h1, "token", "create") as { token: string };
+  // The command waits for standard input.
+  const words = ["sh", "-c", 'exec "$@" <>"$0"', join(h1.dataDir, "input")];
+  h1.run(["mkfifo", join(h1.dataDir, "input")]);
+  for (const secret of [`${token}@192.0.2.1:8502`, token.replace("heddle1", "heddle1-server"), randomUUID()]) {
+    const waiting = h1.start([...words, ...h1.heddle("kv", "put", secret, "-")]);
+    await expect.poll(() => lineOf(waiting)).toMatch(/^heddle kv put \*\*\*(@192.0.2.1:8502)? - /);
+    await waiting.killHard();
+  }
 });
 
 test("a revoked node loses access immediately, and rejoins with its own token", async () => {

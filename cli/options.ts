@@ -100,6 +100,7 @@ export interface WireguardFlags {
 
 export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags, WireguardFlags {
   readonly aclTokenFile?: string;
+  readonly aclDnsTokenFile?: string;
   readonly joinToken?: string;
   readonly node?: string;
   readonly nodeMeta?: readonly string[];
@@ -134,8 +135,8 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
 }
 
 /** Returns "" without a token file. @throws FILES_READ_FAILED */
-export function aclTokenOption({ aclTokenFile: file }: AgentFlags): string {
-  return file === undefined ? "" : readValue("--acl-token-file", file);
+export function aclTokenOption(option: string, file: string | undefined): string {
+  return file === undefined ? "" : readValue(option, file);
 }
 
 /** @throws CLI_USAGE */

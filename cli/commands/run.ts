@@ -253,6 +253,10 @@ export const liveOfAgent = {
     aclToken?.set(next.aclToken?.current ?? "");
     return true;
   },
+  aclDnsTokenFile: (next: AgentSettings, { aclDnsToken }: AgentSettings) => {
+    aclDnsToken?.set(next.aclDnsToken?.current ?? "");
+    return true;
+  },
   /** The DNS server reads this list again every few seconds. */
   upstream: ({ upstream: next }: AgentSettings, { upstream }: AgentSettings) => {
     if (!next || !upstream) return next === upstream;
@@ -343,7 +347,8 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
       keyFile !== undefined && {
         dnsTls: { certFile, keyFile, port: wholeNumber("--dns-tls-port", flags.dnsTlsPort, 1, 65_535) },
       }),
-    aclToken: new LiveSetting(aclTokenOption(flags)),
+    aclToken: new LiveSetting(aclTokenOption("--acl-token-file", flags.aclTokenFile)),
+    aclDnsToken: new LiveSetting(aclTokenOption("--acl-dns-token-file", flags.aclDnsTokenFile)),
     ...(docker !== false && { docker }),
     ...(flags.dockerTags && { dockerTags: flags.dockerTags }),
     ...(flags.registratorVariables && { registratorVariables: true }),
@@ -355,7 +360,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...dnsDomainsOption(flags),
     ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
     ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
-    ...(flags.plainHttpAgentToken && { sharesTokenByPlainHttp: true }),
+    ...(flags.plainHttpAgentToken && { sharesToken: true }),
     ...(flags.isBesideConsul && { isBesideConsul: true }),
     dns: parseHostPort("--dns", flags.dns[0]),
     furtherDns: flags.dns.slice(1).map((text) => parseHostPort("--dns", text)),

@@ -158,7 +158,7 @@ export function agentOptions(command: Command): Command {
     )
     .option(
       "--plain-http-agent-token",
-      "give the agent's own token also to the requests that other machines send to --plain-http without one, as Consul does",
+      "give the agent's default token also to the requests that containers and other machines send without one, by --plain-http or --https, as Consul does",
     )
     .option(
       "--dns <host:port...>",
@@ -226,8 +226,9 @@ export function agentOptions(command: Command): Command {
     )
     .option(
       "--acl-token-file <file>",
-      "file with the agent's ACL token, used for DNS and for requests without a token",
+      "file with the agent's default ACL token, used for this host's requests without a token, and for DNS",
     )
+    .option("--acl-dns-token-file <file>", "file with an ACL token that the agent uses only for DNS")
     .option(
       "--enable-local-scripts",
       "allow health checks that run a command, but only those of definition files",

@@ -51,3 +51,4 @@ export { statusPart } from "./status/part.ts";
 export type { Owners, TenantEntry, TenantHooks, TenantProblem } from "./tenants/hooks.ts";
 export { tenantServicesPart } from "./tenants/part.ts";
 export { tenantReportPart } from "./tenants/report-part.ts";
+export const loadDefaultToken = () => import("./http/default-token.ts");

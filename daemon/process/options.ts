@@ -128,6 +128,8 @@ export interface AnswerOptions {
 export interface AgentOptions extends ProcessOptions {
   /** Secret of the agent's own token, for DNS and for requests without a token. */
   readonly aclToken?: LiveSetting<string>;
+  /** Replaces `aclToken` for DNS. */
+  readonly aclDnsToken?: LiveSetting<string>;
   /** `HOST:PORT` or `unix:PATH`, in order of preference. */
   readonly servers: readonly string[];
   /** False if the agent must use no other addresses than `servers`. Default: true. */
@@ -144,8 +146,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly zone: string;
   /** A further address for the API in plain text, which serves clients only while the ACLs deny by default. */
   readonly plainHttp?: HostPort;
-  /** Requests to that address without a token have `aclToken`, also those of other machines. */
-  readonly sharesTokenByPlainHttp?: boolean;
+  /** Requests without a token have `aclToken` also if they come from beyond loopback. */
+  readonly sharesToken?: boolean;
   /** The site moves from Consul, which still has its ports. The listeners above have spare ones. */
   readonly isBesideConsul?: boolean;
   readonly dns: HostPort;

@@ -72,7 +72,13 @@ export const hostReportShape = z.object({
   /** Absent once the host has carried out the order of that round. */
   pending: z.string().optional(),
   survey: findingsShape
-    .extend({ isConsulUp: z.boolean(), isConsulEnabled: z.boolean(), differences: z.array(differenceShape) })
+    .extend({
+      isConsulUp: z.boolean(),
+      isConsulEnabled: z.boolean(),
+      /** The host's DNS may read every service and node. */
+      resolvesAll: z.boolean().optional(),
+      differences: z.array(differenceShape),
+    })
     .optional(),
 });
 export type HostReport = z.infer<typeof hostReportShape>;

@@ -8,3 +8,6 @@ export const openServicesShape = z.object({ variables: z.array(z.string()), imag
 /** In the report of a node: the addresses that have read the catalog without a token since the agent started. */
 export const openReadersShare = "open-readers";
 export const openReadersShape = z.array(z.string());
+
+/** In the report of a node that gives its default token to clients beyond loopback: their addresses, since the agent started. */
+export const openBorrowersShare = "open-borrowers";

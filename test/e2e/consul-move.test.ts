@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import { ConsulSite, consulProgram } from "../lab/consul-site.ts";
 import type { Host } from "../lab/host.ts";
+import { startAgent } from "../lab/start.ts";
 
 const patiently = { timeout: 30_000 };
 const appToken = randomUUID();
@@ -285,4 +286,12 @@ test("after the finish Heddle has Consul's ports, also when it restarts", async 
     c1.tryRun(["dig", "+short", "+tries=1", `@${address}`, "-p", "8600", "later.service.consul"]).stdout;
   expect(digAt("127.0.0.2")).toBe(`${c1.address}\n`);
   expect(digAt(c1.address)).toContain("refused");
+});
+
+test("a host that joins later resolves the same names without a token, and opens nothing by HTTP", async () => {
+  const later = site.lab.addHost("later", 1);
+  const { token } = await site.fabric.api(s1).createToken({});
+  await startAgent(later, { servers: [s1], token, options: ["--no-docker"] });
+  await expect.poll(() => site.dig(later, "later.service.consul"), patiently).toEqual([c1.address]);
+  expect((await site.http(later, "GET /v1/catalog/services", { token: "" })).text).toBe("{}");
 });

@@ -19,7 +19,7 @@ let container: Container;
 beforeAll(async () => {
   cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 1 },
-    agent: ({ name }) => ["--plain-http", `${name === "h1" ? gateway : "[::]"}:8500`],
+    agent: ({ name }) => ["--plain-http", `${name === "h1" ? gateway : "[::]"}:8500`, "--https", "[::]:8501"],
   });
   [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   ({ container } = await cluster.attach(h1));
@@ -86,6 +86,10 @@ test("only clients on loopback get the agent's own token", async () => {
   for (const path of ["kv/color?raw", "agent/self"]) {
     expect(await ask(h2, "127.0.0.1", "", path)).toMatch(/ 200$/);
     expect(await ask(h1, h2.address, "", path)).toMatch(/Permission denied.*lacks.* 403$/s);
+    const byHttps = (from: Host, address: string) =>
+      from.run(["curl", "-sk", `https://${address}:8501/v1/${path}`]);
+    expect(byHttps(h2, "127.0.0.1")).not.toContain("Permission denied");
+    expect(byHttps(h1, h2.address)).toMatch(/Permission denied.*lacks/s);
   }
 });
 

@@ -1,4 +1,6 @@
 /** What a fabric of the previous release grants without a token stays until the finish, whose dry run names its users. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { joined } from "../e2e/conditions.ts";
@@ -86,14 +88,40 @@ test("the command of the dry run keeps the catalog open", async () => {
   expect(curl("catalog/nodes")).toContain("h1");
 });
 
-test("the finish gives DNS no rights that it did not have", async () => {
-  const { heddle, dig, finish, restartServer, restartAgent } = await openFabric("--acl", "deny");
+test("other machines have an agent's default token until the finish, or on purpose", async () => {
+  const { h1, heddle, plan, finish, restartServer, restartAgent } = await openFabric("--acl", "deny");
+  await restartServer();
+  const file = join(h1.dataDir, "default.token");
+  writeFileSync(file, heddle("acl", "token", "create", "--for", "traefik"));
+  const options = ["--https", "0.0.0.0:8501", "--acl-token-file", file];
+  await restartAgent(...options);
+  const nodes = () =>
+    h1.tryRun(["curl", "-sk", "--noproxy", "*", `https://${h1.address}:8501/v1/catalog/nodes`]).stdout;
+  await expect.poll(nodes, commandPoll).toContain("h1");
+  await expect
+    .poll(plan, commandPoll)
+    .toContain(`seen: ${h1.address}. To keep it for all, first add \`plain-http-agent-token`);
+  finish();
+  await expect.poll(nodes, commandPoll).toBe("[]");
+  await restartAgent(...options, "--plain-http-agent-token");
+  await expect.poll(nodes, commandPoll).toContain("h1");
+});
+
+test("the finish gives DNS no rights that it did not have, and the advised token gives HTTP none", async () => {
+  const { h1, curl, heddle, dig, finish, restartServer, restartAgent } = await openFabric("--acl", "deny");
   await restartServer();
   await restartAgent();
   finish();
   heddle("wait");
   await restartAgent();
   expect(dig("h1.node.consul")).toBe("");
+  expect(h1.tryRun(h1.heddle("status")).stdout).toContain("give --acl-dns-token-file a token");
+  const file = join(h1.dataDir, "dns.token");
+  writeFileSync(file, heddle("acl", "token", "create", "--for", "dns"));
+  await restartAgent("--acl-dns-token-file", file);
+  await expect.poll(() => dig("h1.node.consul")).toBe(h1.address);
+  expect(curl("catalog/nodes")).toBe("[]");
+  expect(curl("agent/members")).toBe("[]");
 });
 
 test("without ACLs, the port changes the network and images register services until the finish", async () => {

@@ -102,11 +102,9 @@ async function moveTheSwarm(): Promise<void> {
   await endStep("the move of the Swarm");
 }
 
-/** As the tutorial asks for a host that never ran Consul. */
+/** A host that never ran Consul needs no token for DNS. */
 async function prepareLaterHost(later: PackagedHost): Promise<void> {
   await site.run(later.host.name, "apt-get install -y ./heddle_*.deb");
-  later.write("etc/heddle/dns.token", machine("host1").sh("cat /root/dns.token"));
-  later.sh("echo 'acl-token-file: /etc/heddle/dns.token' >> /etc/heddle/heddle.yaml");
 }
 
 async function addSecondProvider(): Promise<void> {
@@ -114,7 +112,6 @@ async function addSecondProvider(): Promise<void> {
   await site.run("host1", `heddle init ${locationOf(machine("host1"), "home")}`);
   for (const name of ["host2", "host3"])
     await site.run(name, `heddle join heddle1-server.… ${locationOf(machine(name), "home")}`);
-  await site.follow(section("tutorials/from-consul.md", "Add hosts later"));
   await site.follow(section("guides/autoscaling.md", "Create the token"));
 
   const worker = await site.add("spot1", sites.cloud);

@@ -9,21 +9,23 @@ export class AgentTokens {
   /** The token of DNS queries: the DNS token, else the default token. */
   readonly forDns: LiveSetting<string>;
   readonly #default: LiveSetting<string>;
+  readonly #dns: LiveSetting<string>;
   readonly #recoveryRights: Rights;
-  #dns = "";
   /** A digest, so that the duration of a comparison reveals nothing about the secret. */
   #recovery = "";
 
   /** @param defaultToken applies to requests without a token */
-  constructor(node: string, defaultToken: LiveSetting<string>) {
+  constructor(node: string, defaultToken: LiveSetting<string>, dnsToken: LiveSetting<string>) {
+    this.#dns = dnsToken;
     this.#default = defaultToken;
-    this.forDns = new LiveSetting(defaultToken.current);
+    this.forDns = new LiveSetting(dnsToken.current || defaultToken.current);
     this.#recoveryRights = new Rights({
       accessor: `agent-recovery:${node}`,
       defaultAccess: "deny",
       rules: [{ resource: "agent", match: "exact", name: node, access: "write" }],
     });
-    defaultToken.onChange(() => this.#chooseForDns());
+    for (const token of [defaultToken, dnsToken])
+      token.onChange(() => this.forDns.set(dnsToken.current || defaultToken.current));
   }
 
   /** Adds the default token and the recovery token to the tokens that the servers know. */
@@ -31,7 +33,7 @@ export class AgentTokens {
     return (secret) => {
       if (this.#recovery !== "" && hash("sha256", secret) === this.#recovery) return this.#recoveryRights;
       // To the source, "" means the token of DNS.
-      return source(secret || this.#default.current || (this.#dns === "" ? "" : anonymousSecret));
+      return source(secret || this.#default.current || (this.#dns.current === "" ? "" : anonymousSecret));
     };
   }
 
@@ -40,14 +42,9 @@ export class AgentTokens {
       isEnabled: async () => (await rights.own) !== allRights,
       set: (kind, secret) => {
         if (kind === "default") this.#default.set(secret);
-        else if (kind === "dns") this.#dns = secret;
+        else if (kind === "dns") this.#dns.set(secret);
         else this.#recovery = secret && hash("sha256", secret);
-        this.#chooseForDns();
       },
     };
-  }
-
-  #chooseForDns(): void {
-    this.forDns.set(this.#dns || this.#default.current);
   }
 }

@@ -16,8 +16,8 @@ export const rightsPart = agentPart({
   needs: { node: nodePart, journal: journalPart, connection: connectionPart },
   async open({ options, startServer, clock, log, teardown }, { node, journal, connection }) {
     const { client, failover, trust } = connection;
-    const { aclToken = new LiveSetting("") } = options;
-    const tokens = new AgentTokens(node.name, aclToken);
+    const { aclToken = new LiveSetting(""), aclDnsToken = new LiveSetting("") } = options;
+    const tokens = new AgentTokens(node.name, aclToken, aclDnsToken);
     const known = await NodeRights.open({
       ask: forwardTo(client),
       askAcrossFailover: failover.around(forwardTo(client)),

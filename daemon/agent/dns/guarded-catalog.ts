@@ -148,7 +148,7 @@ export function whyAllHidden({ spec, rules }: Rights): string | undefined {
   return unreadable && mayNotRead(`any ${unreadable}`);
 }
 
-const hiddenFix = "give --acl-token-file a token with the templated policy builtin/dns";
+const hiddenFix = "give --acl-dns-token-file a token with the templated policy builtin/dns";
 
 function mayNotRead(what: string): string {
   return `the agent's token may not read ${what}; ${hiddenFix}`;

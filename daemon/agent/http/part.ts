@@ -154,7 +154,7 @@ export const httpPart = agentPart({
           rights.ofRequest,
           clock,
           server?.api,
-          options.sharesTokenByPlainHttp,
+          options.sharesToken,
         );
       await listenHttp(
         { ...handlers, tcp: around(handlers.tcp) },

@@ -8,14 +8,11 @@ import { unescape as percentDecode } from "node:querystring";
 import {
   type ApiHandler,
   type ComponentStatus,
-  changed,
   pathOf,
   plainText,
   type RightsSource,
-  secretOfRequest,
   statusRow,
 } from "../../../api/index.ts";
-import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, Runner, waitInBackground } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
@@ -23,6 +20,7 @@ import { anonymousSecret } from "../../../registry/index.ts";
 import { type HostPort, printHostPort } from "../../process/host-port.ts";
 import type { FurtherListener } from "../../process/http/listen-http.ts";
 import type { Listener } from "../../process/http/shared-ports.ts";
+import { isLocal, withoutDefaultToken } from "./default-token.ts";
 
 const retryMs = 2000;
 /** An agent may have to ask its server for the policy. */
@@ -58,7 +56,7 @@ export class PlainHttp implements FurtherListener {
 
   guard(local: ApiHandler, remote: ApiHandler): ApiHandler {
     return async (request) => {
-      if (isLocal(request.remote)) return local(request);
+      if (isLocal(request)) return local(request);
       if (isBootstrap(request.target))
         return plainText(403, "Permission denied: run `heddle acl bootstrap` on a server's host");
       try {
@@ -68,8 +66,7 @@ export class PlainHttp implements FurtherListener {
         if (!isFabricError(error)) throw error;
         return plainText(500, `No cluster leader: ${error.message}`);
       }
-      if (this.#sharesToken || secretOfRequest(request) !== "") return remote(request);
-      return remote(changed(request, { headers: { ...request.headers, "x-consul-token": anonymousSecret } }));
+      return remote(this.#sharesToken ? request : withoutDefaultToken(request));
     };
   }
 
@@ -123,10 +120,4 @@ export class PlainHttp implements FurtherListener {
 /** A server of the previous release gives the first token to any client. The router accepts several spellings of its path. */
 function isBootstrap(target: string): boolean {
   return !target.startsWith("/v1/kv/") && percentDecode(pathOf(target)).includes("/v1/acl/bootstrap");
-}
-
-/** A socket for both families shows an IPv4 client in its mapped form. */
-function isLocal(remote = ""): boolean {
-  const address = remote.replace(/^::ffff:(?=\d+\.)/, "");
-  return isIp(address) && isLoopback(parseIp(address));
 }

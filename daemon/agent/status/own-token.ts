@@ -11,7 +11,7 @@ export function ownTokenProblems(spec: Rights["spec"] | undefined, nowMs: number
     {
       code: "acl-token-expiring",
       summary: `the agent's ACL token ${spec.accessor} ${end}`,
-      fix: "write a token from `heddle acl token create` without --ttl to --acl-token-file, and run `heddle reload`",
+      fix: "write a token from `heddle acl token create` without --ttl to its file, --acl-dns-token-file or --acl-token-file, and run `heddle reload`",
     },
   ];
 }

@@ -55,6 +55,8 @@ export interface HostMoveOptions {
   /** Gives this agent the token that Consul's agent now has for requests without one. */
   readonly copyDefaultToken: () => Promise<void>;
   readonly hasConsulsDefaultToken: () => Promise<boolean>;
+  /** Returns true if DNS may read every service and node. */
+  readonly resolvesAll: () => boolean;
   /** Listens on Consul's addresses. It can be repeated after a failure. */
   readonly takePorts: () => Promise<void>;
 }
@@ -271,7 +273,11 @@ export class HostMove {
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
     const { consul, settings, registrations } = this.#options;
     const isImport = this.#progress.stage === "beside";
-    const state = { isConsulUp: await consul().isListening(), isConsulEnabled: await isConsulEnabled() };
+    const state = {
+      isConsulUp: await consul().isListening(),
+      isConsulEnabled: await isConsulEnabled(),
+      resolvesAll: this.#options.resolvesAll(),
+    };
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());

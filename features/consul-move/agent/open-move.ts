@@ -7,7 +7,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon/agent/index.ts";
 import { type HostPort, parseHostPort } from "../../../daemon/index.ts";
-import { anonymousSecret } from "../../../registry/index.ts";
+import { anonymousSecret, type Rights } from "../../../registry/index.ts";
 import { tokenFix } from "../consul-api.ts";
 import { readDefaultToken } from "../host/default-token.ts";
 import { LocalConsul } from "../host/local-consul.ts";
@@ -27,6 +27,8 @@ const repairPauseMs = 50;
 export interface MoveNeeds extends Pick<HostMoveOptions, "registrations" | "flush"> {
   readonly node: string;
   readonly dns: { listenAlso(addressFor: (listener: HostPort) => HostPort): Promise<void> };
+  /** The rights of DNS. */
+  readonly rights: { readonly known: Rights | undefined };
   /** The hooks of all parts, from the phase `start` on. */
   readonly hooks: readonly AgentHooks[];
 }
@@ -74,6 +76,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       await needs.flush();
     },
     hasConsulsDefaultToken: async () => (await readDefaultToken(consul())) === options.aclToken?.current,
+    resolvesAll: () => readsAllNames(needs.rights.known),
     async takePorts() {
       if (!hasHttpPorts) await ofHttp()?.listenAlso?.(final);
       hasHttpPorts = true;
@@ -104,6 +107,15 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
         JSON.stringify(await move.report(readMessage(questionShape, json).isSurvey)),
     },
   };
+}
+
+function readsAllNames(rights: Rights | undefined): boolean {
+  const reads = (kind: "service" | "node") =>
+    rights?.allows(kind, "", "read") === true &&
+    (rights.spec.defaultAccess !== "deny" ||
+      rights.rules.some((rule) => rule.resource === kind && rule.match === "prefix" && rule.name === "")) &&
+    !rights.rules.some(({ resource, access }) => resource === kind && access === "deny");
+  return reads("service") && reads("node");
 }
 
 /** The agent's own token may not exist in Heddle before the import. */

@@ -24,7 +24,14 @@ export const consulMovePart = agentPart({
     if (!context.options.isBesideConsul) return { start: () => removeTable(context.kernel, false) };
     const { openMove } = await import("./open-move.ts");
     const flush = () => Promise.all([connection.client.flushRegistrations(), rights.own.refresh()]);
-    return openMove(context, { node: node.name, registrations, dns, flush, hooks: context.parts.hooks });
+    return openMove(context, {
+      node: node.name,
+      registrations,
+      dns,
+      flush,
+      rights: rights.own,
+      hooks: context.parts.hooks,
+    });
   },
   purge({ kernel, dataDir }) {
     const { access, progress, redirect } = movePaths(dataDir);

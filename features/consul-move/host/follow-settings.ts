@@ -117,7 +117,10 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
   return {
     ...follow("http", "addresses.http", local && [local]),
     ...follow("plain-http", "addresses.http", further),
-    "plain-http-agent-token": further.length > 0 ? "true" : undefined,
+    "plain-http-agent-token":
+      further.length > 0 || (consul.acl !== "off" && https?.some(({ ip }) => !isLoopback(ip)))
+        ? "true"
+        : undefined,
     ...follow("https", "addresses.https", https),
     ...follow("dns", "addresses.dns", dns),
   };

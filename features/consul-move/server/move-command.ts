@@ -8,7 +8,7 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { formatDuration, someOf } from "../../../base/text/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
-import { parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
+import { type DnsRights, dnsRightsKey, parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Findings, isAhead, isHeld, type Outcome, type Stage } from "../messages.ts";
 import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
@@ -230,6 +230,14 @@ export class MoveCommand {
       own: [],
       skipped: [],
     } satisfies Partial<MoveRecord>;
+    // Hosts that join later lack Consul's default token. If every host resolves all names, they may do so too.
+    const { acl, store } = this.#sides;
+    const resolves = [...this.#survey.reports.values()].map(({ survey }) => survey?.resolvesAll);
+    if (acl === "deny" && resolves.length > 0 && resolves.every(Boolean))
+      await store.txn({
+        compare: [{ key: dnsRightsKey, exists: true }],
+        success: [{ op: "put", key: dnsRightsKey, value: Buffer.from("own" satisfies DnsRights) }],
+      });
     // A host that has finished reads no further order.
     if (stage !== "finished") await this.#write(finished);
     await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs);

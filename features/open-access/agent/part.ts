@@ -1,12 +1,12 @@
 /**
  * The part that keeps the services of containers as the previous release has registered them, until the upgrade is finished.
  * The node reports the containers that will change then, and its clients without a token, because no server sees the
- * requests that an agent answers itself.
+ * requests that an agent answers itself. From the finish on, clients beyond loopback no longer get the agent's default token.
  */
-import { type ApiHandler, loadOpenAccess } from "../../../api/index.ts";
-import { agentPart, connectionPart, dataplanePart } from "../../../daemon/agent/index.ts";
+import { type ApiHandler, type ApiRequest, loadOpenAccess } from "../../../api/index.ts";
+import { agentPart, connectionPart, dataplanePart, loadDefaultToken } from "../../../daemon/agent/index.ts";
 import type { Registrar } from "../../../plugins/index.ts";
-import { openReadersShare, openServicesShare } from "../shares.ts";
+import { openBorrowersShare, openReadersShare, openServicesShare } from "../shares.ts";
 
 /** Maximum number of names per cause in the node's report. */
 const namesMax = 20;
@@ -43,9 +43,20 @@ export const openServicesPart = agentPart({
         if (readers.size < namesMax && !options.aclToken?.current) readers.add(client);
       },
     };
+    const guard = (options.https || options.insecure) && !options.sharesToken && (await loadDefaultToken());
+    const borrowers = new Set<string>();
+    const guarded = (request: ApiRequest) => {
+      const own = guard && options.aclToken?.current ? guard.withoutDefaultToken(request) : request;
+      if (own === request || !isOpen()) return own;
+      if (borrowers.size < namesMax) borrowers.add(request.remote ?? "");
+      return request;
+    };
     return {
       value,
-      aroundApi: (handle: ApiHandler) => watcher?.withOpenAccess(handle, access, true) ?? handle,
+      aroundApi(inner: ApiHandler): ApiHandler {
+        const handle = watcher?.withOpenAccess(inner, access, true) ?? inner;
+        return guard ? (request) => handle(guarded(request)) : handle;
+      },
       report() {
         const all = isOpen() ? registrars.map((registrar) => registrar.ignoredRequests()) : [];
         const variables = all.flatMap((each) => each.variables).slice(0, namesMax);
@@ -53,6 +64,7 @@ export const openServicesPart = agentPart({
         return {
           ...(variables.length + images.length > 0 && { [openServicesShare]: { variables, images } }),
           ...(isOpen() && readers.size > 0 && { [openReadersShare]: [...readers] }),
+          ...(isOpen() && guard && options.aclToken?.current && { [openBorrowersShare]: [...borrowers] }),
         };
       },
     };

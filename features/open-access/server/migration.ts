@@ -15,7 +15,13 @@ import {
   type RegistryReads,
 } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
-import { openReadersShape, openReadersShare, openServicesShape, openServicesShare } from "../shares.ts";
+import {
+  openBorrowersShare,
+  openReadersShape,
+  openReadersShare,
+  openServicesShape,
+  openServicesShare,
+} from "../shares.ts";
 import { decideDnsRights } from "./new-fabric.ts";
 import type { SeenClients } from "./seen-clients.ts";
 
@@ -33,6 +39,9 @@ interface Fabric {
 
 const isFromInit = ({ template, datacenters }: Grants["templates"][number]) =>
   template === dnsTemplate && datacenters.length === 0;
+
+const clients = (all: readonly string[]) =>
+  all.length === 0 ? "No such client was seen." : `These clients were seen: ${all.join(", ")}.`;
 
 export function closeOpenAccess({
   store,
@@ -63,8 +72,6 @@ export function closeOpenAccess({
       ...ofAgents.filter((each) => !ofServers.some((known) => known.startsWith(`${each} `))),
     ];
   };
-  const clients = (all: readonly string[]) =>
-    all.length === 0 ? "No such client was seen." : `These clients were seen: ${all.join(", ")}.`;
   return {
     async plan() {
       if (!acl)
@@ -95,7 +102,7 @@ export function closeOpenAccess({
   };
 }
 
-/** The agents apply this change themselves, when their view has the new level. */
+/** The agents apply these changes themselves, when their view has the new level. */
 export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeReports, "share">): Migration {
   const sentence = (cause: "variables" | "images", describe: (containers: string) => string) => {
     const containers = registry.nodes().flatMap(({ name }) => {
@@ -106,6 +113,12 @@ export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeRep
   };
   return {
     plan: async () => [
+      ...registry.nodes().flatMap(({ name }) => {
+        const seen = reports.share(name, openBorrowersShare, openReadersShape)?.value;
+        return seen
+          ? `Give the default token of node ${name} only to its clients on loopback. ${clients(seen)} To keep it for all, first add \`plain-http-agent-token: true\` to /etc/heddle/heddle.yaml there, and restart Heddle.`
+          : [];
+      }),
       ...sentence(
         "variables",
         (containers) =>

@@ -15,6 +15,7 @@ export {
   anonymousTokenId,
   type BindingRuleEntry,
   bindTypes,
+  builtinPolicies,
   type Grants,
   noGrants,
   type PolicyEntry,

@@ -59,10 +59,17 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
   const after = readmits
     ? `\nWhen all nodes have joined, revoke the token:\n  heddle token rm ${id}`
     : "\nIf the servers have lost their store, they refuse nodes with containers. Restore its backup instead:\n  heddle snapshot restore FILE";
+  // With this token, root on a tenant's machine could join a node of the operator.
+  const machines = Map.groupBy(await client.nodes().catch(() => []), ({ tenant }) => tenant);
+  const ofTenants = [...machines].flatMap(([tenant, { length }]) =>
+    tenant
+      ? `\nFor the machines of tenant ${tenant}, create their own token:\n  heddle token create --tenant ${tenant} --uses ${length} --ttl 24h${readmits ? " --readmit" : ""}`
+      : [],
+  );
   printSecret(
     options,
     token,
-    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server ${server ? keyOfServer(server) : "HOST:8502"} --join-token TOKEN${after}`,
+    `The token admits ${count(usesLeft, "node")} of the operator until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server ${server ? keyOfServer(server) : "HOST:8502"} --join-token TOKEN${ofTenants.join("")}${after}`,
   );
 }
 

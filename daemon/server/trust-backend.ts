@@ -91,7 +91,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       await issuer.authorities.rotate();
     },
     async resetAuthority() {
-      const nodes = registry.nodes().filter(({ fabric }) => fabric !== undefined).length;
+      const nodes = registry.nodes().filter(({ fabric }) => fabric && !fabric.tenant).length;
       // During a recovery the nodes are not known yet, and their keys are newer than those in an older copy.
       const whom = (await isGathering())
         ? { readmits: true, uses: trustLimits.tokenUsesMax }

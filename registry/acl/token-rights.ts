@@ -106,7 +106,7 @@ export class TokenRights {
         );
         return new Rights({ ...holder, defaultAccess: this.#defaultAccess, ...rules }, basis);
       }
-      // The operator may have given a creator to another tenant, or taken it from its tenant.
+      // A changed role, or an update by an earlier release, may have taken a creator from its tenant.
       const [tenant, ...others] = new Set(lineage.map((each) => this.#tenantOf(each)));
       if (tenant === undefined || others.length > 0 || !this.#acl.tenants.has(tenant)) return refused;
       const further = rulesOf(furtherPolicies(lineage.at(-1) ?? token, this.#acl));

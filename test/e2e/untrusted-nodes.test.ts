@@ -252,3 +252,13 @@ test.each(["on", "off"])(
     for (const [client, to] of clients) await talks(client.container, to);
   },
 );
+
+test("after a reset of the authority, a tenant's machines return with a token of their own", async () => {
+  const { stdout, stderr } = h1.tryRun(h1.heddle("ca", "reset", "--force"));
+  const [, command = ""] = /heddle (token create --tenant physics .*)/.exec(stderr) ?? [];
+  const { token } = ask(...command.split(" ")) as { token: string };
+  expect(token).not.toBe(stdout.trim());
+  far.run(far.heddle("down"));
+  await startAgent(far, { servers: [h1], token, options: agentOptions });
+  await cluster.connected([far]);
+});

@@ -1,11 +1,13 @@
 /**
  * Applies binding rules to a verified identity. Pure.
  *
- * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute.
+ * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute. A name that
+ * is built from a claim never gives a built-in policy.
  */
 import {
   type AclReads,
   type AclRecords,
+  builtinPolicies,
   type Grants,
   syntheticPolicy,
   tenantUses,
@@ -56,7 +58,11 @@ function grantsOf(
   ];
   return {
     roles: namesOf("role").flatMap((name) => acl.roles.find(name)?.id ?? []),
-    policies: namesOf("policy").flatMap((name) => acl.policies.find(name)?.id ?? []),
+    policies: namesOf("policy").flatMap((name) => {
+      const id = acl.policies.find(name)?.id;
+      const isComputed = !rulesOf("policy").some(({ bindName }) => bindName === name);
+      return id === undefined || (isComputed && builtinPolicies.some((each) => each.id === id)) ? [] : id;
+    }),
     serviceIdentities: namesOf("service").map((serviceName) => ({ serviceName, datacenters: [] })),
     nodeIdentities: namesOf("node").map((nodeName) => ({ nodeName, datacenter })),
     templates: rulesOf("templated-policy").flatMap(({ bindName: template, bindVariable }) => {

@@ -1,8 +1,9 @@
 /** Tests the tokens that a team creates, lists and revokes itself. */
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock as clock } from "../../../base/clock/index.ts";
+import { recordKey } from "../../../registry/acl/acl-codec.ts";
 import { AclSweeper, AclWriter, noGrants } from "../../../registry/index.ts";
-import { RunningTime } from "../../../store/index.ts";
+import { putRecord, RunningTime } from "../../../store/index.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 import type { NewTenantToken, TenantToken } from "../shapes.ts";
 
@@ -73,11 +74,20 @@ test("a token follows the later policies of its creator, and takes none of its o
 });
 
 test.each([{ Policies: [{ Name: "global-management" }] }, { TemplatedPolicies: ofTenant("genomics") }])(
-  "a token has no rights once its creator has left the tenant: %j",
+  "no update takes a token from its tenant, and after one by an earlier release its descendants have no rights: %j",
   async (grants) => {
-    const { ask, call, create, physics, root, first } = await open();
+    const { ask, call, create, physics, root, first, store, registry } = await open();
     const { secret } = await create(physics);
-    await ask(root, "PUT", `/v1/acl/token/${first}`, grants);
+    const refusal = await call(root, "PUT", `/v1/acl/token/${first}`, grants);
+    expect(refusal.text).toContain("must keep builtin/tenant:physics");
+    const other = registry.acl.tokens.get((await ask(root, "PUT", "/v1/acl/token", grants)).AccessorID);
+    const left = {
+      ...registry.acl.tokens.get(first),
+      policies: other?.policies,
+      templates: other?.templates,
+    };
+    await store.txn({ success: [putRecord(recordKey("tokens", first), left)] });
+    await registry.barrier();
     for (const key of ["physics/a", "genomics/a", "a"])
       expect((await call(secret, "PUT", `/v1/kv/${key}`)).status).toBe(403);
   },

@@ -170,6 +170,19 @@ describe("binding rules", () => {
     });
   });
 
+  test("give a built-in policy only by its literal name", async () => {
+    const { login, attempt } = await withMethod(config, [
+      { BindName: "${value.name}" },
+      { BindName: "global-management", Selector: "admin in list.groups" },
+    ]);
+    expect(await login(jwt({ sub: "keys" }))).toMatchObject({ Policies: [{ Name: "keys" }] });
+    for (const sub of ["Global-Management", "builtin/global-read-only"])
+      expect(await attempt(jwt({ sub }))).toEqual(refusal(403, "no binding rule"));
+    expect(await login(jwt({ groups: ["admin"] }))).toMatchObject({
+      Policies: [{ Name: "global-management" }],
+    });
+  });
+
   test("distinguish a missing claim from an empty one, as Nomad's rules do", async () => {
     const { login } = await withMethod(config, [
       { BindType: "service", BindName: "with", Selector: '"team" in value' },

@@ -48,8 +48,8 @@ export interface FabricBackend {
   /** Usage of one network's pools, or of all. @throws IPAM_NETWORK_NOT_FOUND */
   poolUse(network: string | undefined): Promise<readonly CountedPool[]>;
   nodes(): Promise<readonly FabricNode[]>;
-  /** @throws IPAM_NODE_NOT_FOUND */
-  forgetNode(name: string, options: { readonly force: boolean }): Promise<void>;
+  /** `force` also voids the node's certificate, unless the node `isLeaving` and waits for the response. @throws IPAM_NODE_NOT_FOUND */
+  forgetNode(name: string, options: { readonly force: boolean; readonly isLeaving?: boolean }): Promise<void>;
 }
 
 /** Certificate authorities of the fabric; present on servers. */

@@ -1,11 +1,11 @@
 /**
  * `heddle node leave`: the agent leaves the fabric, then this command stops it. A unit of systemd is also disabled,
- * because the next start would join the fabric again.
+ * because its next start would try to join the fabric again.
  */
 import { join } from "node:path";
 import { ApiClient, type LeftNode } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { count, shellWord } from "../../base/text/index.ts";
+import { count } from "../../base/text/index.ts";
 import { apiSockets, runningProcesses } from "../../daemon/index.ts";
 import { print } from "../print.ts";
 import { disableUnit, stopUnit, unitOf } from "../service-manager.ts";
@@ -41,11 +41,8 @@ export async function leave(options: LeaveOptions): Promise<void> {
     [
       `node ${left.node} has left the fabric and released ${count(left.blocks.length, "block")}`,
       ...(left.detached.length > 0 ? [`disconnected ${someOf(left.detached)}`] : []),
-      unit === undefined
-        ? "stopped the agent; its next start joins the fabric again"
-        : `stopped and disabled ${unit}`,
+      unit === undefined ? "stopped the agent" : `stopped and disabled ${unit}`,
       `Heddle's interfaces, rules and journal are still on this host; remove them with \`heddle down --purge\`${hasServer ? ", which also stops the server here" : ""}`,
-      `to refuse the node's certificate, run \`heddle node revoke ${shellWord(left.node)}\` on a server's host`,
     ].join("\n"),
   );
 }

@@ -57,7 +57,7 @@ export async function forget(
     );
   const ordinary = removed.filter((name) => !nodeOf(name)?.ephemeral);
   const [first] = ordinary;
-  if (first !== undefined)
+  if (first !== undefined && !force)
     lines.push(
       `This ends no certificate; to keep the machine out, run \`heddle node revoke ${ordinary.length > 1 ? "NAME" : shellWord(first)}\` on a server's host, unless you have done so.`,
     );

@@ -22,7 +22,7 @@ export function defineForget(program: Command): void {
     )
     .option(
       "--force",
-      "free their addresses at once instead of after their leases, and finish a recovery without them; you confirm that none of their containers is running",
+      "free their addresses at once instead of after their leases, void their certificates, and finish a recovery without them; you confirm that none of their containers is running",
     )
     .action(async (names, options) => (await import("../commands/forget.ts")).forget(names, options));
 }

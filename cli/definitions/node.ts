@@ -50,7 +50,7 @@ export function defineNode(program: Command): void {
     .argument("<name...>", "names of the nodes")
     .option(
       "--force",
-      "free the addresses at once; you confirm that none of the node's containers is running",
+      "free the addresses at once, and void the node's certificate; you confirm that none of the node's containers is running",
     )
     .action(async (names, options) => (await import("../commands/node.ts")).forget(names, options));
 

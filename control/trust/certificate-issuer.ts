@@ -291,6 +291,23 @@ export class CertificateIssuer {
     });
   }
 
+  /** Voids the certificate of a forgotten node. A member of a cluster is left out, because its cluster decides whether it returns. */
+  async endForgotten(node: string): Promise<void> {
+    const [item] = await readKeys(this.#store, [forgottenPrefix + node]);
+    if (!item) return;
+    const { generation } = parseRecord<IssuedRecord>(item);
+    const key = generationsPrefix + node;
+    const [current] = await readKeys(this.#store, [key]);
+    if (generation !== (current ? parseRecord<number>(current) : 0)) return;
+    await this.#store.txn({
+      compare: [
+        { key, modRevision: current?.modRevision ?? 0 },
+        ...[issuedPrefix, membersPrefix].map((prefix) => ({ key: prefix + node, exists: false })),
+      ],
+      success: [putRecord(key, generation + 1)],
+    });
+  }
+
   /** Deletes the records of nodes that have not returned within `returnWithinMs`, by the wall clock and by `ages`. */
   async dropEnded(ages: Ages): Promise<void> {
     const { nodeCertificateMs, returnWithinMs } = this.#limits;

@@ -15,7 +15,11 @@ test.each([false, true])(
     onTestFinished(() => registry.close());
     const writer = new RegistryWriter({ store, registry, clock });
     const pools = new PoolAuthority(store, clock, { liveKeyOf: liveKey });
-    const issuer = { forget: vi.fn(async () => {}), validUntilMs: async () => undefined };
+    const issuer = {
+      forget: vi.fn(async () => {}),
+      endForgotten: async () => {},
+      validUntilMs: async () => undefined,
+    };
     const backend = fabricBackend(
       pools,
       registry,

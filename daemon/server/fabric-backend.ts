@@ -24,7 +24,7 @@ export function fabricBackend(
   pools: PoolAuthority,
   registry: RegistryReads,
   writer: RegistryWrites,
-  issuer: Pick<CertificateIssuer, "forget" | "validUntilMs">,
+  issuer: Pick<CertificateIssuer, "forget" | "endForgotten" | "validUntilMs">,
   reports: Pick<NodeReports, "share">,
   questions: PoolSources["questions"],
   routed: () => readonly Cidr[] = () => [],
@@ -118,6 +118,7 @@ export function fabricBackend(
       if (!isGone) return;
       await writer.removeNode(name);
       await issuer.forget(name);
+      if (options.force && !options.isLeaving) await issuer.endForgotten(name);
     },
   };
 }

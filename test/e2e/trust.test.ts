@@ -1,11 +1,12 @@
 /** Nodes join with a token over mutual TLS, may act only for themselves, and lose access when revoked. */
 import { randomUUID } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
+import { startAgent } from "../lab/start.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
@@ -55,7 +56,11 @@ test("no command line shows a token to other users", async () => {
   // The command waits for standard input.
   const words = ["sh", "-c", 'exec "$@" <>"$0"', join(h1.dataDir, "input")];
   h1.run(["mkfifo", join(h1.dataDir, "input")]);
-  for (const secret of [`${token}@192.0.2.1:8502`, token.replace("heddle1", "heddle1-server"), randomUUID()]) {
+  for (const secret of [
+    `${token}@192.0.2.1:8502`,
+    token.replace("heddle1", "heddle1-server"),
+    randomUUID(),
+  ]) {
     const waiting = h1.start([...words, ...h1.heddle("kv", "put", secret, "-")]);
     await expect.poll(() => lineOf(waiting)).toMatch(/^heddle kv put \*\*\*(@192.0.2.1:8502)? - /);
     await waiting.killHard();
@@ -86,6 +91,28 @@ test("a revoked node loses access immediately, and rejoins with its own token", 
   await expect.poll(findings, { interval: 500 }).toContain("blocks VXLAN");
   h1.run(["nft", "delete table ip own"]);
 });
+
+test.each(["leave", "forget"])(
+  "after `node %s`, the certificate admits no machine, and a token does",
+  async (how) => {
+    const file = join(h2.dataDir, "identity/identity.json");
+    const copy = readFileSync(file);
+    if (how === "leave") {
+      h2.run(h2.heddle("node", "leave"));
+      expect(existsSync(file)).toBe(false);
+      writeFileSync(file, copy);
+    } else {
+      await cluster.fabric.agent(h2).stop();
+      await waitFor("h2 to be forgotten", () => h1.run(h1.heddle("node", "forget", "--force", "h2")));
+    }
+    const old = await startAgent(h2, { servers: [h1], options: ["--no-docker"] });
+    await expect.poll(() => serverOf(h2)?.summary, { interval: 500 }).toContain("revoked");
+    await old.stop();
+    const { token } = cluster.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
+    await cluster.fabric.startAgent(h2, "--join-token", token);
+    await waitFor("h2 to be in", () => serverOf(h2)?.state === "ok" || undefined);
+  },
+);
 
 test("a malformed token is refused before anything starts", () => {
   const { status, stderr } = h2.tryRun([

@@ -144,7 +144,7 @@ test("an added pool works on running agents", async () => {
   }
 }, 120_000);
 
-test("a node leaves only without containers or by force, and joins again at its next start", async () => {
+test("a node leaves only without containers or by force, and joins again with a token", async () => {
   expect(fabric.tryHeddle("h2", "node", "leave")).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/4 containers are attached \(db, /),

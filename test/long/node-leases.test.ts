@@ -44,7 +44,8 @@ test("a node whose lease has ended returns with its containers, under a lease of
   const epoch = epochOfH2() ?? 0;
   await cluster.fabric.agent(h2).stop();
   await waitFor("the end of the lease", () => h1.run(h1.heddle("node", "forget", "--force", "h2")), 30_000);
-  await cluster.startAgent(h2);
+  const { token } = cluster.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
+  await cluster.fabric.startAgent(h2, ...agentOptions, "--join-token", token);
   await cluster.connected([h2]);
   await talk();
   expect(epochOfH2()).toBeGreaterThan(epoch);

@@ -69,7 +69,7 @@ export const ipamCodes = [
    * Fix: Stop the node with `heddle down`, or exclude it with `heddle node revoke NAME`. Try again when `heddle
    * node ls` shows that it is not alive, which takes 10 s after its last contact.
    *
-   * Without `--force` the command always works. The blocks then stay reserved until the node lease ends.
+   * Without `--force`, the command asks, and then forgets a live node too, unless that is ephemeral. The blocks then stay reserved until the node lease ends.
    */
   "IPAM_NODE_ALIVE",
   /**

@@ -3,11 +3,14 @@
  *
  * 1. All checks, while a refusal still changes nothing.
  * 2. The session ends, and the node drops its leases, its endpoints and its routes.
- * 3. A server frees the blocks and removes the node from the catalog.
+ * 3. A server frees the blocks, removes the node from the catalog, and voids its certificate.
+ * 4. The node deletes that certificate, so that it can join with any token later. An ephemeral node keeps its file, which has its token.
  *
- * A repeated request continues after a failure. The agent stays without a session until it is stopped. Its next start
- * joins the fabric as a node without addresses.
+ * A repeated request continues after a failure. The agent stays without a session until it is stopped. If it joins
+ * again, it has no addresses.
  */
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import { attachedContainers, type LeftNode } from "../../../api/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { count, shellWord } from "../../../base/text/index.ts";
@@ -21,6 +24,7 @@ export interface DepartureOptions {
   readonly client: Pick<ControlClient, "node" | "state" | "close">;
   readonly servers: Pick<KnownServers, "startingAt">;
   readonly trust: AgentTrust | undefined;
+  readonly identityDirectory: string;
   readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "republish">;
   readonly names: Pick<ContainerNames, "leases">;
   /** Returns how to end the server of this process, if it has one. */
@@ -49,6 +53,7 @@ export class Departure {
     const { client, servers, trust, dataplane, log } = this.#options;
     this.#begun ??= this.#check(force);
     const { epoch, left } = this.#begun;
+    if (this.#hasLeft) return left;
     try {
       // Queued without a wait after the check, so that no container gets an address in between. No store uses epoch 0.
       await Promise.all([dataplane.ipam.fence(0), client.close({ goodbye: true })]);
@@ -70,6 +75,10 @@ export class Departure {
       );
     }
     this.#hasLeft = true;
+    if (trust && !trust.isEphemeral && trust.cluster === undefined) {
+      await trust.close();
+      await rm(join(this.#options.identityDirectory, "identity.json"), { force: true });
+    }
     log.info({ blocks: left.blocks.length, detached: left.detached.length }, "the node has left the fabric");
     return left;
   }

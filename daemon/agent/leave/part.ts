@@ -14,7 +14,10 @@ export const leavePart = agentPart({
     names: containerNamesPart,
     server: ownServerPart,
   },
-  open({ log, clock, teardown }, { connection: { client, trust, servers }, dataplane, names, server }) {
+  open(
+    { log, clock, teardown },
+    { connection: { client, trust, servers, identityDirectory }, dataplane, names, server },
+  ) {
     let departure: Departure | undefined;
     const serverAdvice = () => {
       if (!server) return undefined;
@@ -26,6 +29,7 @@ export const leavePart = agentPart({
         client,
         servers,
         trust,
+        identityDirectory,
         dataplane,
         names,
         log,

@@ -36,7 +36,7 @@ export async function removeLeavingNode(
   // The earlier leases of an ephemeral name may belong to replaced machines, whose containers can still run.
   const wasEphemeral = (await pools.nodeLeases()).some((each) => each.node === name && each.isEphemeral);
   const force = !node.fabric.isEphemeral && !wasEphemeral;
-  await fabric.forgetNode(name, { force });
+  await fabric.forgetNode(name, { force, isLeaving: true });
   if (!force) await pools.relinquish(name, epoch);
   if (registry.node(name))
     throw new FabricError("IPAM_NODE_ALIVE", `remove node "${name}": it still has a session; try again`);

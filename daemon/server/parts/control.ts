@@ -32,6 +32,8 @@ import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 import { serverWatchPart } from "./watch.ts";
 
+const lastResponseMs = 5000;
+
 export const controlPart = serverPart({
   name: "control",
   needs: {
@@ -93,8 +95,17 @@ export const controlPart = serverPart({
       registry,
       writer,
       pools: foreign.watching(guardedPools(plan.pools)),
-      leave: (node, epoch) =>
-        removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch),
+      async leave(node, epoch) {
+        await removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch);
+        // The end of the certificate closes the connection on which the node waits for this response.
+        clock.setTimer(lastResponseMs, () =>
+          authority.issuer
+            .endForgotten(node)
+            .catch((error: unknown) =>
+              log.warn({ error, node }, "void the certificate of a node that has left"),
+            ),
+        );
+      },
       store,
       pulse,
       askElsewhere,

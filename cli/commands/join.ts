@@ -38,6 +38,7 @@ import {
   planJoin,
 } from "../setup/plan.ts";
 import { listenersOf, poolsIn, portsOf } from "../setup/resources.ts";
+import { refused } from "../setup/settings.ts";
 import { table } from "../table.ts";
 
 const backupsStay =
@@ -60,6 +61,11 @@ export async function join(
   const { settings, certified, status } = machine;
   assertSuits("join", machine);
   const consul = await besideConsul("join", machine, chosen);
+  if (consul.readsAcls)
+    throw refused(
+      "join",
+      "this node would keep a token that reads Consul's ACLs; set CONSUL_HTTP_TOKEN to one with only agent:read, node:write and service:write",
+    );
   const { options } = consul;
   const node = nodeName(machine, options.node);
   assertUnchanged("join", "--node", certified?.name, node);

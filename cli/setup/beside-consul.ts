@@ -17,6 +17,8 @@ export interface BesideConsul<Options> {
   readonly controlPort: number;
   readonly changes: readonly Change[];
   readonly notes: readonly string[];
+  /** The token that this host would keep has rights that only a server needs. */
+  readonly readsAcls?: boolean | undefined;
   /** Checks the settings of a fabric, as far as they are known. @throws CLI_SETUP_REFUSED */
   assertFits(fabric: { readonly datacenter?: string | undefined; readonly acl?: string | undefined }): void;
   save(): void;
@@ -73,6 +75,7 @@ export async function besideConsul<Options extends SetupOptions>(
     notes: [
       "Until the move is finished, Heddle listens on spare ports, which an nftables table closes to other machines.",
     ],
+    readsAcls: consul.readsAcls,
     assertFits,
     save: consul.save,
   };

@@ -41,7 +41,8 @@ export async function write(api: ConsulApi, method: string, path: string, body?:
   return assertWhole(api, path, await api.request(method, path, body && JSON.stringify(body), token));
 }
 
-export const tokenFix = "repeat the set-up of this host with a management token in CONSUL_HTTP_TOKEN";
+export const tokenFix =
+  "repeat the set-up of this host with another CONSUL_HTTP_TOKEN: a server needs global-management, a node only agent:read, node:write and service:write";
 
 /** @throws MOVE_REQUEST_REFUSED */
 export function assertWhole(api: ConsulApi, path: string, answer: Answer): Answer {

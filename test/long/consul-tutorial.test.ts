@@ -130,7 +130,12 @@ function withOneClient(text: string): string {
   const secret = randomUUID();
   const asClient = (/```sh\n# on host2\n.*?```/s.exec(text)?.[0] ?? "")
     .replace("$(cat consul.token)", secret)
-    .replace("heddle1-server.", "heddle1.");
+    .replace("heddle1-server.", "heddle1.")
+    .replace(
+      "export CONSUL_HTTP_TOKEN",
+      (next) =>
+        `CONSUL_HTTP_TOKEN=$(cat consul.token) heddle join heddle1.… --beside-consul  # fails\n${next}`,
+    );
   return text
     .slice(0, text.indexOf("## Switch\n"))
     .replaceAll(/```sh\n# on host[23]\n.*?```/gs, "")

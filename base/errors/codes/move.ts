@@ -12,7 +12,8 @@ export const moveCodes = [
   "MOVE_REFUSED",
   /**
    * Consul has refused a request, or its ACLs have removed entries from the answer.
-   * Fix: Repeat the set-up of that host with a management token in `CONSUL_HTTP_TOKEN`.
+   * Fix: Repeat the set-up of that host with another token in `CONSUL_HTTP_TOKEN`. A server needs the policy
+   * `global-management`. A node needs only `agent:read`, `node:write` and `service:write` for all names.
    */
   "MOVE_REQUEST_REFUSED",
   /**

@@ -26,6 +26,8 @@ const keyBytesMax = 64 * 1024;
 export interface ExaminedConsul {
   readonly settings: ConsulSettings;
   readonly facts: HostFacts;
+  /** The token of the move reads Consul's ACLs, which only a server needs. */
+  readonly readsAcls?: boolean;
   /** @throws FILES_WRITE_FAILED */
   save(): void;
 }
@@ -56,6 +58,8 @@ export async function examineConsul(dataDir: string, address: string | undefined
     return {
       settings,
       facts: factsOf(settings, tokenPath),
+      readsAcls:
+        token !== undefined && (await consul.request("GET", "/v1/acl/policies?stale")).status === 200,
       save() {
         saveAccess();
         if (token) files.write("defaultToken", token);

@@ -18,7 +18,7 @@ import {
 
 const aclPolicy = [
   "--acl <policy>",
-  "access control for the API: allow or deny decides requests that no rule matches, and off turns it off (default: as the fabric has it; off in a new one)",
+  "access control for the API: allow or deny decides requests that no rule matches, and off turns it off (default: as the fabric has it; in a new one off, but deny in a pod of Kubernetes)",
 ] as const;
 const aclInitialToken = [
   "--acl-initial-token-file <file>",

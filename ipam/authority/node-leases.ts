@@ -108,7 +108,7 @@ export async function joinNode(
         "IPAM_LIMIT",
         `join node "${node}": ${retired.length} earlier leases of it are not reclaimed yet`,
         {
-          fix: `keep its data directory, or run \`heddle node forget --force ${shellWord(node)}\` if none of its containers runs`,
+          fix: `keep its data directory; if none of its containers runs, run \`heddle node forget --force ${shellWord(node)}\`, and join it with a new token`,
           details: { limit: "retiredTermsMax", value: retiredNodeLeasesMax, node },
         },
       );

@@ -60,6 +60,8 @@ test("so they do after the loss of the journal", async () => {
   await forgetNode("--force");
   for (const suffix of ["", "-wal", "-shm"])
     rmSync(join(h2.dataDir, `agent.sqlite${suffix}`), { force: true });
+  const { token } = lab.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
+  lab.agentOptions = [...lab.agentOptions, "--join-token", token];
   await lab.startAgent(h2);
   await expectCutOff();
   expect(lab.fabric.agent(h2).stderr).toContain(warning);

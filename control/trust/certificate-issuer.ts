@@ -7,17 +7,8 @@
  * before a revocation stays valid, and a rotation knows every certificate. The first two do not depend on any clock.
  */
 import type { Clock } from "../../base/clock/index.ts";
-import { canonicalNodeName, liveKey, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
-import {
-  type Ages,
-  again,
-  parseRecord,
-  putRecord,
-  readKeys,
-  retry,
-  type Store,
-  update,
-} from "../../store/index.ts";
+import { liveKey, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
+import { type Ages, again, parseRecord, putRecord, readKeys, retry, type Store } from "../../store/index.ts";
 import type { Join } from "./admission.ts";
 import { createKeyPair, requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
@@ -59,6 +50,8 @@ export interface CertificateIssuerOptions {
   /** Needed wherever ephemeral nodes are in a catalog. */
   readonly evict?: Evict;
 }
+
+const loadEndings = () => import("./end-certificates.ts");
 
 export class CertificateIssuer {
   readonly authorities: AuthorityStore;
@@ -232,38 +225,12 @@ export class CertificateIssuer {
 
   /** Revokes all certificates of the node, including those that earlier releases issued in another case, and the tokens for its name. */
   async revoke(node: string): Promise<void> {
-    const canonical = canonicalNodeName(node);
-    // First, because such a token would get a certificate of the next generation.
-    for (const token of await this.tokens.list())
-      if (token.node !== undefined && canonicalNodeName(token.node) === canonical)
-        await this.tokens.remove(token.id);
-    await this.ephemeral.markRevoked(canonical);
-    const { items } = await this.#store.range(issuedPrefix);
-    const spellings = items
-      .map(({ key }) => key.slice(issuedPrefix.length))
-      .filter((name) => canonicalNodeName(name) === canonical);
-    for (const name of new Set([canonical, ...spellings])) {
-      const key = generationsPrefix + name;
-      await update(this.#store, key, contention(`revoke node "${name}"`), (item) => ({
-        writes: [putRecord(key, (item ? parseRecord<number>(item) : 0) + 1)],
-      }));
-    }
+    return (await loadEndings()).revoke(this, this.#store, node);
   }
 
   /** Returns the tenants' nodes whose last certificate is not revoked, including forgotten ones. */
   async nodesOfTenants(): Promise<readonly { readonly node: string; readonly tenant: string }[]> {
-    const read = async <T>(prefix: string) =>
-      (await this.#store.range(prefix)).items.map(
-        (item) => [item.key.slice(prefix.length), parseRecord<T>(item)] as const,
-      );
-    const [forgotten, issued] = await Promise.all([
-      read<IssuedRecord>(forgottenPrefix),
-      read<IssuedRecord>(issuedPrefix),
-    ]);
-    const generations = new Map(await read<number>(generationsPrefix));
-    return [...new Map([...forgotten, ...issued])].flatMap(([node, { tenant, generation }]) =>
-      tenant !== undefined && generation === (generations.get(node) ?? 0) ? { node, tenant } : [],
-    );
+    return (await loadEndings()).nodesOfTenants(this.#store);
   }
 
   /** Whether a certificate of the node is on record. */
@@ -293,19 +260,7 @@ export class CertificateIssuer {
 
   /** Voids the certificate of a forgotten node. A member of a cluster is left out, because its cluster decides whether it returns. */
   async endForgotten(node: string): Promise<void> {
-    const [item] = await readKeys(this.#store, [forgottenPrefix + node]);
-    if (!item) return;
-    const { generation } = parseRecord<IssuedRecord>(item);
-    const key = generationsPrefix + node;
-    const [current] = await readKeys(this.#store, [key]);
-    if (generation !== (current ? parseRecord<number>(current) : 0)) return;
-    await this.#store.txn({
-      compare: [
-        { key, modRevision: current?.modRevision ?? 0 },
-        ...[issuedPrefix, membersPrefix].map((prefix) => ({ key: prefix + node, exists: false })),
-      ],
-      success: [putRecord(key, generation + 1)],
-    });
+    return (await loadEndings()).endForgotten(this.#store, node);
   }
 
   /** Deletes the records of nodes that have not returned within `returnWithinMs`, by the wall clock and by `ages`. */

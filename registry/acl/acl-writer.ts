@@ -5,16 +5,8 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { isUuid } from "../uuid.ts";
 import { invalid } from "./acl-checks.ts";
 import { bootstrapKey } from "./acl-codec.ts";
-import {
-  anonymousTokenId,
-  managementPolicyId,
-  noGrants,
-  type TokenEntry,
-  type TokenRecord,
-} from "./acl-model.ts";
+import { managementPolicyId, noGrants, type TokenEntry, type TokenRecord } from "./acl-model.ts";
 import { type AclWriterOptions, TableWriter } from "./table-writer.ts";
-import { tenantTemplate } from "./tenant-rules.ts";
-import { tenantUses } from "./token-rights.ts";
 
 export interface TokenSpec extends Omit<TokenRecord, "id" | "secret" | "createdAtMs"> {
   readonly id?: string;
@@ -86,16 +78,7 @@ export class AclWriter {
     if (ttlMs !== undefined || (spec.expiresAtMs ?? current.expiresAtMs) !== current.expiresAtMs)
       throw invalid("update a token: the expiration cannot change; create another token");
     const { createIndex: _created, modifyIndex: _modified, ...record } = current;
-    const next = { ...record, ...spec, id: current.id };
-    // Beside a tenant, a policy shares the operator's entries. Without one, it gives those of all tenants.
-    const [before, after] = [current, next].map(
-      (each) => tenantUses(each, this.#options.registry.acl)[0]?.name,
-    );
-    if (before !== undefined && after !== before && current.id !== anonymousTokenId)
-      throw invalid(
-        `update a token: it must keep ${tenantTemplate}:${before}, or the role that has it; name that too, or create another token`,
-      );
-    return this.#tokens.update(current, next);
+    return this.#tokens.update(current, { ...record, ...spec, id: current.id });
   }
 
   /** Succeeds also if the sweeper was faster. @throws REGISTRY_INVALID, REGISTRY_CONTENDED */

@@ -23,6 +23,7 @@ import {
   type BindingRuleEntry,
   builtinPolicies,
   type RoleEntry,
+  type TokenEntry,
 } from "./acl-model.ts";
 
 export interface AclWriterOptions {
@@ -84,7 +85,7 @@ export class TableWriter<Kind extends AclKind> {
     if (this.#kind === "policies" && builtinPolicies.some((policy) => policy.id === id))
       throw invalid("change a policy: built-in policies cannot change; create another one");
     if (next) this.#check(next);
-    if (current && this.#kind !== "tokens") await this.#assertConfined(current, next);
+    if (current && (next || this.#kind !== "tokens")) await this.#assertConfined(current, next);
 
     const key = recordKey(this.#kind, id);
     // A built-in entry that was never written has index 0.
@@ -116,7 +117,10 @@ export class TableWriter<Kind extends AclKind> {
   async #assertConfined(current: AclEntry<Kind>, next: AclRecords[Kind] | undefined): Promise<void> {
     const { acl, tenancy } = this.#options.registry;
     if (tenancy.isEmpty) return;
-    const { assertLoginsStayConfined, assertStaysConfined } = await import("./tenant-logins.ts");
+    const { assertKeepsTenant, assertLoginsStayConfined, assertStaysConfined } = await import(
+      "./tenant-logins.ts"
+    );
+    if (this.#kind === "tokens") assertKeepsTenant(current as TokenEntry, next as AclRecords["tokens"], acl);
     if (this.#kind === "roles")
       assertStaysConfined(current as RoleEntry, next as AclRecords["roles"] | undefined, acl);
     if (this.#kind === "bindingRules")

@@ -9,7 +9,14 @@ import { FabricError } from "../../base/errors/index.ts";
 import { type TenantNames, tenantOfName, tenantShare } from "../../base/tenancy/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
 import { aclLimits, invalid } from "./acl-checks.ts";
-import type { AclEntry, AclRecords, Grants, RoleEntry } from "./acl-model.ts";
+import {
+  type AclEntry,
+  type AclRecords,
+  anonymousTokenId,
+  type Grants,
+  type RoleEntry,
+  type TokenRecord,
+} from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { tenantTemplate } from "./tenant-rules.ts";
 import { type GrantHolder, tenantUses } from "./token-rights.ts";
@@ -37,6 +44,15 @@ export function bindingRulesOfTenants(
     const tenant = confining(rule) ?? ofService ?? byLogins.get(loginsOf(rule));
     return tenant !== undefined && tenants.has(tenant) ? [[tenant, rule] as const] : [];
   });
+}
+
+/** The anonymous token is exempt, because no other one can replace it. @throws REGISTRY_INVALID */
+export function assertKeepsTenant(current: TokenRecord, next: TokenRecord, acl: AclReads): void {
+  const [before, after] = [current, next].map((token) => tenantUses(token, acl)[0]?.name);
+  if (before !== undefined && after !== before && current.id !== anonymousTokenId)
+    throw invalid(
+      `update a token: it must keep ${tenantTemplate}:${before}, or the role that has it; name that too, or create another token`,
+    );
 }
 
 /** `next` is undefined for a deletion. @throws REGISTRY_INVALID if a token or a login would keep rights, and lose its tenant */

@@ -1,5 +1,5 @@
 /**
- * Holds a socket for each port that CNI publishes, so that a program which starts later fails at once. It would otherwise
+ * Holds a socket for each published port, so that a program which starts later fails at once. It would otherwise
  * listen, and get no connection. The sockets end with the agent; the status reports a program that took a port meanwhile.
  */
 import type { HeldPort } from "../../kernel/index.ts";

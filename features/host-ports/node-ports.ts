@@ -36,7 +36,7 @@ export class NodePorts {
   }
 
   /** podman binds its containers' ports after the plugin has answered, and would fail if the agent held them. */
-  hold(): void {
+  hold(ofDocker: readonly PublishedPort[]): void {
     const { endpoints } = this.#dataplane;
     const ofPodman = new Set(
       endpoints
@@ -47,12 +47,8 @@ export class NodePorts {
             : [],
         ),
     );
-    this.#held.set(
-      withoutOwn(
-        this.#facts(),
-        endpoints.published().filter(({ ip }) => !ofPodman.has(ip)),
-      ),
-    );
+    const ofCni = endpoints.published().filter(({ ip }) => !ofPodman.has(ip));
+    this.#held.set(withoutOwn(this.#facts(), [...ofCni, ...ofDocker]));
   }
 
   close(): void {

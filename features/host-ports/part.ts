@@ -1,6 +1,6 @@
 /**
  * The part that gives each host port one owner. The packet filter publishes the ports of containers before any socket gets the
- * packet. This part refuses a port at which a program listens, holds the ports of CNI against later programs, and reports
+ * packet. This part refuses a port at which a program listens, holds the published ones against later programs, and reports
  * the conflicts that remain. See docs/internals/decisions/runtimes.md#published-ports.
  */
 
@@ -42,8 +42,9 @@ export const hostPortsPart = agentPart({
       });
       return opened;
     };
+    const dockerPorts = () => parts.hooks.flatMap((part) => part.published?.() ?? []);
     const hold = () => {
-      if (isServing) ports?.hold();
+      if (isServing) ports?.hold(dockerPorts());
     };
     const stopFollowing = endpoints.onChange(hold);
     teardown.add("host ports", () => {
@@ -54,15 +55,19 @@ export const hostPortsPart = agentPart({
     let conflicts: TenantHooks["tenantProblems"];
     return {
       tenantProblems: (owners) => conflicts?.(owners) ?? [],
-      reservedPorts: async (claimant, requested) => (await open()).reserved(claimant, requested),
+      async reservedPorts(claimant, requested) {
+        // A predecessor's ports must be free, also if no pass has followed its end yet.
+        hold();
+        return (await open()).reserved(claimant, requested);
+      },
       async serve() {
-        if (endpoints.published().length > 0) await open();
+        if (endpoints.published().length + dockerPorts().length > 0) await open();
         isServing = true;
         hold();
       },
       applied: hold,
       async status() {
-        const ofDocker = parts.hooks.flatMap((part) => part.published?.() ?? []);
+        const ofDocker = dockerPorts();
         const ofOthers = endpoints.published();
         if (ofDocker.length + ofOthers.length === 0) {
           conflicts = undefined;

@@ -227,7 +227,7 @@ test("a port takes no traffic for an address that has moved to another machine",
   expect(engine.tryDocker("restart", "-t0", "moved").stderr).toContain("does not have that address");
 });
 
-test("a port of a program or of Docker's bridge is refused, and one that they take later is a problem until they stop", async () => {
+test("a port of a program or of Docker's bridge is refused, and they can take one of Heddle only while the agent is stopped", async () => {
   const conflicts = () =>
     expect.poll(() => row("published ports")?.problems?.map(({ summary }) => summary), polling);
   expect(engine.tryDocker(...runArguments("late", "heddle-dual", "7001")).stderr).toContain(
@@ -236,26 +236,40 @@ test("a port of a program or of Docker's bridge is refused, and one that they ta
   await conflicts().toBeUndefined();
   // Heddle has 8002 by IPv4 only, and 8003 by IPv6 only.
   engine.docker(...runArguments("apart", "docker-dual", "[::]:8002", "0.0.0.0:8003"));
-  engine.docker(...runArguments("rival", "docker-dual", "[::]:8001"));
+  const listen = [process.execPath, join(import.meta.dirname, "../lab/who.ts"), "serve", "host", "8002"];
+  expect((await host.runAsync(["timeout", "20", ...listen])).stderr).toContain("EADDRINUSE");
+  expect(engine.tryDocker(...runArguments("rival", "docker-dual", "[::]:8001")).stderr).toContain("in use");
+  await agent?.stop();
+  engine.docker("start", "rival");
+  const program = host.start(listen);
+  await waitFor("the program to listen", () => program.stdout.includes("ready"));
   const rival =
     /^container heddle-dual and container rival both have the host's port 8001\/(tcp, 8001\/udp|udp, 8001\/tcp),/;
-  await conflicts().toEqual([expect.stringMatching(rival)]);
+  const ofProgram = expect.stringMatching(/^container heddle-dual and the program .* 8002\/\w+, 8002\//);
   await startHeddle(heddleCommand());
-  await conflicts().toEqual([expect.stringMatching(rival)]);
+  await conflicts().toEqual([expect.stringMatching(rival), ofProgram]);
   engine.docker("rm", "-f", "late", "apart", "rival");
-  const program = host.start([
-    process.execPath,
-    join(import.meta.dirname, "../lab/who.ts"),
-    "serve",
-    "host",
-    "8002",
-  ]);
-  await conflicts().toEqual([
-    expect.stringMatching(/^container heddle-dual and the program .* 8002\/\w+, 8002\//),
-  ]);
+  await conflicts().toEqual([ofProgram]);
   await program.killHard();
   await conflicts().toBeUndefined();
   await expect.poll(() => reached("heddle"), polling).toEqual(reference);
+});
+
+test("a held port follows its container to a bridge and back, and serves each successor", () => {
+  const isHeld = () => host.run(["ss", "-Huap", "sport = :8120"]).includes("heddle");
+  engine.docker(...runArguments("first", "plain", "8120"));
+  engine.docker("restart", "-t0", "first");
+  expect(isHeld()).toBe(true);
+  engine.docker("network", "connect", "docker-dual", "first");
+  expect(isHeld()).toBe(false);
+  engine.docker("network", "disconnect", "docker-dual", "first");
+  expect(isHeld()).toBe(true);
+  engine.docker("rm", "-f", "first");
+  for (const network of ["docker-dual", "plain"]) {
+    engine.docker(...runArguments("next", network, "8120"));
+    engine.docker("rm", "-f", "next");
+  }
+  expect(isHeld()).toBe(false);
 });
 
 test("the engine's default address for bridges applies to new networks, also to ranges and -P", async () => {

@@ -26,6 +26,7 @@ import {
 } from "../../../overlay/index.ts";
 import type { EndpointRef } from "../../endpoint/endpoint.ts";
 import { isLeftOver, leftOverRefusal } from "../../endpoint/network-mark.ts";
+import { collides } from "../../endpoint/published-ports.ts";
 import type { EndpointService } from "../../endpoint/service.ts";
 import { ifnameOption } from "../registrar/facts.ts";
 import { type BridgeOptions, defaultHostIp } from "./bridge-options.ts";
@@ -242,7 +243,11 @@ export class NetworkDriver {
       addresses: endpoint.addresses,
       defaultIp: defaultHostIp(bridgeOptions),
       others: [...elsewhere, ...endpoints.published()],
-      probe: async (port) => (reserved?.(port) ? undefined : probePort(port)),
+      async probe(port) {
+        if (reserved?.(port)) return undefined;
+        // In a repeated call, the agent holds the endpoint's own ports.
+        return endpoint.ports.some((own) => collides(own, port)) ? port.hostPort : probePort(port);
+      },
       reserved,
     });
     if (ports.length === 0 && endpoint.ports.length === 0) return false;

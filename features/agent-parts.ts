@@ -61,6 +61,7 @@ import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { routesPart } from "./routes/agent/part.ts";
+import { runtimeDefaultsPart } from "./runtime-defaults/agent/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
 import { tenantFloorPart } from "./tenants/agent/part.ts";
 import { tracePart } from "./trace/index.ts";
@@ -121,6 +122,7 @@ export const agentParts: readonly AgentPart[] = [
   tracePart,
   flowLogPart,
   closedDefaultsPart,
+  runtimeDefaultsPart,
   releasesPart,
   knownServersPart,
   ownAddressPart,

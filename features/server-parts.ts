@@ -49,6 +49,7 @@ import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
 import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
 import { routesPart } from "./routes/server/part.ts";
+import { runtimeDefaultsPart } from "./runtime-defaults/server/part.ts";
 import { setsPart } from "./sets/part.ts";
 import { tenantsPart } from "./tenants/server/part.ts";
 import { upgradePart } from "./upgrade/part.ts";
@@ -84,6 +85,7 @@ export const serverParts: readonly ServerPart[] = [
   clusterPart,
   fabricStatusPart,
   closedDefaultsPart,
+  runtimeDefaultsPart,
   policyPart,
   bgpPart,
   encryptionPart,

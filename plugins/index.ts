@@ -8,6 +8,7 @@ export {
   uninstallCni,
 } from "./cni/install.ts";
 export { listsBefore } from "./cni/list-names.ts";
+export const loadInstalledLists = () => import("./cni/installed-lists.ts");
 export { CniPlugin } from "./cni/plugin.ts";
 export { CniServer } from "./cni/server.ts";
 export { isUnprotected, trustedInterfaces, unfollowedOptions } from "./docker/driver/bridge-options.ts";

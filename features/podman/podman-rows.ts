@@ -184,7 +184,7 @@ function nameProblems({ requests, ipv6Only }: PodmanFacts): Problem[] {
       ({ podman }) => podman?.ownDns !== undefined && "own",
       (names) => ({
         code,
-        summary: `Heddle does not use the --dns servers of ${names}`,
+        summary: `Heddle's names do not resolve together with the --dns servers of ${names}`,
         fix: "recreate these containers without --dns, and give those servers to the agent as `forward` or `upstream`",
       }),
     ),

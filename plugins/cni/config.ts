@@ -1,7 +1,7 @@
 /**
  * Parses the network configuration from standard input. The order of the checks gives the most useful error:
- * valid JSON (6), supported version (1), required keys (7), supported features (2, 7). Keys of other programs
- * are ignored. Source: SPEC.md sections 1 and 3.
+ * valid JSON (6), supported version (1), required keys (7), supported features (2, 7). config-keys.ts judges
+ * all other keys. Source: SPEC.md sections 1 and 3.
  */
 import * as z from "zod";
 import {
@@ -13,20 +13,9 @@ import {
   parseMac,
 } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
-import { editDistance } from "../../base/text/index.ts";
 import type { CniEnvironment } from "./environment.ts";
 import { portMappings } from "./port-mappings.ts";
 import { type CniVersion, cniVersions, isCniVersion, unnamedCniVersion } from "./version.ts";
-
-/** Maximum edit distance of a misspelt key; short keys have a lower one. */
-const typosMax = 2;
-const shortTyposMax = 1;
-const shortKeyLength = 4;
-
-interface Misspelling {
-  readonly key: string;
-  readonly nearest: string;
-}
 
 export const pluginType = "heddle";
 
@@ -84,31 +73,12 @@ const refusedCapabilities = ["bandwidth", "ipRanges"] as const;
 
 const portmapCure = "move it and the capability portMappings to a chained plugin portmap";
 /** Keys with which the reference plugins `portmap`, `bridge` and `firewall` restrict access, and their replacements. */
-const refusedRestrictions = {
+export const refusedRestrictions = {
   conditionsV4: portmapCure,
   conditionsV6: portmapCure,
   portIsolation: "replace it with a network policy",
   ingressPolicy: "replace it with an isolated network or a network policy",
 };
-
-/**
- * Keys that Heddle reads, or that tell runtimes what to pass. A key with a similar spelling is treated as a
- * mistake.
- */
-const ownKeys = [
-  "cniVersion",
-  "name",
-  "type",
-  "network",
-  "isDefaultGateway",
-  "mtu",
-  "dns",
-  "ipam",
-  "capabilities",
-] as const;
-const ownIpamKeys = ["type", "network", "routes"] as const;
-/** Keys of the specification and of other plugins whose spelling is similar to one of Heddle's. */
-const otherKeys = ["cniVersions", "names", "mac"] as const;
 
 /**
  * The only check for DEL: a container whose ADD was refused because of its configuration must still be
@@ -146,22 +116,6 @@ export function versionOf(stdin: Uint8Array): CniVersion | undefined {
 /** True when another plugin creates the interface and requests only addresses from Heddle. */
 export function isDelegated(config: CniConfig): boolean {
   return config.type !== pluginType;
-}
-
-/**
- * The network named in the configuration; undefined if there is none. The name may be in `ipam` even when
- * Heddle creates the interface.
- * @throws CNI_CONFIG_INVALID for two different names, and for a key that resembles one of Heddle's
- */
-export function namedNetwork(config: CniConfig): string | undefined {
-  const { ipam = {} } = config;
-  const isOwn = !isDelegated(config);
-  const wrong = (isOwn && misspelt(config, ownKeys, otherKeys)) || misspelt(ipam, ownIpamKeys);
-  if (wrong) throw invalid(`key "${wrong.key}" is unknown; write it "${wrong.nearest}"`);
-  const own = isOwn ? config.network : undefined;
-  if (own !== undefined && ipam.network !== undefined && own !== ipam.network)
-    throw invalid(`network is "${own}" and ipam.network is "${ipam.network}"; set only one of them`);
-  return own ?? ipam.network;
 }
 
 /** Requested addresses. In rising precedence: CNI_ARGS, `args.cni.ips`, capability `ips`. @throws CNI_CONFIG_INVALID */
@@ -249,28 +203,4 @@ function parsed<T>(what: string, parse: () => T): T {
 
 function invalid(why: string): FabricError {
   return new FabricError("CNI_CONFIG_INVALID", `read the network configuration: ${why}`);
-}
-
-/**
- * Finds misspelt Heddle keys in a configuration. CNI allows any additional key, so an unknown one is not an
- * error by itself. But `"netwrk": "blue"` must not silently put a container into another network.
- * Returns the first key of the object that is not in `known` and resembles one of `ours`.
- */
-function misspelt(
-  object: object,
-  ours: readonly string[],
-  known: readonly string[] = [],
-): Misspelling | undefined {
-  for (const key of Object.keys(object)) {
-    if (ours.includes(key) || known.includes(key)) continue;
-    const nearest = ours.find((each) => isNear(key, each));
-    if (nearest !== undefined) return { key, nearest };
-  }
-  return undefined;
-}
-
-function isNear(key: string, known: string): boolean {
-  if (Math.abs(key.length - known.length) > typosMax) return false;
-  const changes = editDistance(key.toLowerCase(), known.toLowerCase());
-  return changes <= (known.length <= shortKeyLength ? shortTyposMax : typosMax);
 }

@@ -83,7 +83,8 @@ export function installCni(options: CniInstallOptions): readonly InstallAction[]
   );
   for (const each of also || []) {
     const path = join(confDir, furtherFileName(each));
-    further.set(path, listText(listNameOf(each), each, withStatus(ownListAt(path))));
+    const list = ownListAt(path);
+    further.set(path, listText(list?.name ?? listNameOf(each), each, withStatus(list)));
   }
   const files = [
     binaryFile(options),

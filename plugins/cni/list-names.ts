@@ -10,7 +10,7 @@ import { networkNameIn } from "./network-list.ts";
 const mainNames = ["10-heddle.conflist", "00-heddle.conflist", "0-heddle.conflist"] as const;
 export const [usualName] = mainNames;
 const ownName = /^(10|00|0)-heddle\.conflist$|^20-heddle-.+\.conflist$/;
-const configuration = /\.(conflist|conf|json)$/;
+export const configuration = /\.(conflist|conf|json)$/;
 
 export interface ForeignList {
   readonly path: string;

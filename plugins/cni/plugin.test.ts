@@ -31,7 +31,7 @@ const env = {
   CNI_IFNAME: "eth0",
   CNI_PATH: "/opt/cni/bin",
 };
-const config = { cniVersion: "1.1.0", name: "web-conf", type: "heddle" };
+const config = { cniVersion: "1.1.0", name: "heddle", type: "heddle" };
 
 function ask(variables: Record<string, string>, stdin: unknown = config): Promise<CniAnswer> {
   return plugin.answer(formatRequest(variables, typeof stdin === "string" ? stdin : JSON.stringify(stdin)));
@@ -169,7 +169,7 @@ describe("ADD", () => {
     expect(result.dns).toEqual(dns);
   });
 
-  test("uses the given network, else the one with the configuration's name, else default", async () => {
+  test("uses the given network, else the one with the configuration's name, and default for the name heddle", async () => {
     const networkOf = () => rig.endpoints.list()[0]?.request.network;
     await add({ network: "web" });
     expect(networkOf()).toBe("web");
@@ -179,6 +179,58 @@ describe("ADD", () => {
     await run("DEL");
     await add();
     expect(networkOf()).toBe("default");
+  });
+
+  test.each([
+    [
+      { name: "wbe" },
+      /has no key "network", and no network has its name/,
+      { name: "wbe", network: "default" },
+    ],
+    [{ ipMasq: false, hairpinMode: true }, /without effect in Heddle: "ipMasq", "hairpinMode"; remove/, {}],
+    [
+      { ipam: { subnet: "10.9.0.0/24", routes: [{ dst: "10.8.0.0/16" }] } },
+      /"ipam.subnet", "ipam.routes"/,
+      {},
+    ],
+    [{ runtimeConfig: { dns: { servers: ["192.0.2.53"] } } }, /"capabilities.dns"/, {}],
+  ])("refuses %j once the upgrade is finished, and works after the fix", async (flawed, says, fixed) => {
+    expect(fail(await run("ADD", flawed))).toMatchObject({ code: 7, msg: expect.stringMatching(says) });
+    expect(await traces(rig)).toEqual([]);
+    await add(fixed);
+    await run("DEL");
+    const tolerates = vi.fn(() => true);
+    plugin = new CniPlugin({ ...rig, clock: systemClock, tolerates });
+    await add(flawed);
+    expect(tolerates.mock.calls).toEqual([[expect.stringMatching(says)]]);
+  });
+
+  test("accepts the keys that runtimes add, and comments", async () => {
+    const runtimeConfig = { cgroupPath: "/pod", "io.kubernetes.cri.pod-annotations": { a: "b" } };
+    await add({ runtimeConfig, args: {}, deviceID: "0", "cni.dev/next": 1, _comment: "", cniVersions });
+  });
+
+  test.each([
+    ["its successor", { network: "web" }, { createdAtMs: 2 }],
+    ["default", { name: "web" }, undefined],
+  ])("a list of a removed tenant does not lead into %s", async (_, list, successor) => {
+    const view = rig.networks.network("default") ?? { pools: [] };
+    const ofTenant = { ...view, labels: { "heddle.io/tenant": "web" }, createdAtMs: 1, generation: 99 };
+    const startAgent = (web: typeof view | undefined) => {
+      const networks = { network: (name: string) => (name === "web" ? web : view) };
+      plugin = new CniPlugin({ ...rig, networks, clock: systemClock, tolerates: () => true });
+    };
+    startAgent(ofTenant);
+    await add(list);
+    // The previous release leaves no mark.
+    if (successor) await rig.store.txn({ success: [{ op: "delete", key: "cni-marks/heddle/web" }] });
+    await run("DEL", list);
+    startAgent(successor && { ...ofTenant, ...successor });
+    const refusal = { code: 7, msg: expect.stringContaining('a new "name"') };
+    expect(fail(await run("ADD", list))).toMatchObject(refusal);
+    await add({ ...list, name: "second" });
+    await run("DEL", { ...list, name: "second" });
+    expect(fail(await run("ADD", list))).toMatchObject(refusal);
   });
 });
 
@@ -314,7 +366,7 @@ describe("GC", () => {
     rig.kernel.addNetns("/run/netns/c3");
     await add();
     await add({}, { CNI_CONTAINERID: "c2", CNI_NETNS: "/run/netns/c2" });
-    await add({ name: "other" }, { CNI_CONTAINERID: "c3", CNI_NETNS: "/run/netns/c3" });
+    await add({ name: "other", network: "default" }, { CNI_CONTAINERID: "c3", CNI_NETNS: "/run/netns/c3" });
     await rig.endpoints.attach({
       containerId: "d1",
       ifname: "eth0",

@@ -13,13 +13,12 @@ import { containerName, isPodmanRequest } from "../endpoint/container-name.ts";
 import { withinDeadline } from "../endpoint/deadline.ts";
 import type { AttachRequest, CompleteEndpoint, EndpointRef, PodmanSettings } from "../endpoint/endpoint.ts";
 import { endpointLimits } from "../endpoint/options.ts";
-import type { AddressSource, NetworkDirectory } from "../endpoint/ports.ts";
+import type { AddressSource } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
 import { type CniAnswer, successAnswer } from "./answer.ts";
 import {
   type CniConfig,
   isDelegated,
-  namedNetwork,
   parseConfig,
   parseVersion,
   requestedAddresses,
@@ -30,16 +29,16 @@ import { isNodeGateway, withGateways } from "./delegated.ts";
 import { type CniCommand, type CniEnvironment, parseEnvironment } from "./environment.ts";
 import { failureAnswer, unavailableAnswer } from "./failure.ts";
 import { labelsOf } from "./labels.ts";
+import type { ListOptions } from "./list-network.ts";
 import { podmanDns } from "./podman-dns.ts";
 import { portRequests } from "./port-mappings.ts";
 import { parseRequest } from "./request.ts";
 import { addressResult, checkPrevious, interfaceResult, previousResult, stillRouted } from "./result.ts";
 import { type CniVersion, isAtLeast, newestCniVersion, versionResult } from "./version.ts";
 
-export interface CniPluginOptions {
+export interface CniPluginOptions extends ListOptions {
   readonly endpoints: EndpointService;
   readonly addresses: Pick<AddressSource, "assertCanAllocate">;
-  readonly networks: NetworkDirectory;
   readonly clock: Clock;
   /** For CHECK and STATUS; default: that of the endpoint service. */
   readonly deadlineMs?: number;
@@ -59,8 +58,7 @@ export interface AnsweredCall {
   readonly error: unknown;
 }
 
-/** The network for configurations that name none. */
-const defaultNetwork = "default";
+const loadLists = () => import("./list-network.ts");
 /** RFC 8200 section 5. */
 const ipv6MtuMin = 1280;
 /** CHECK is repeated while kernel state converges. */
@@ -111,6 +109,8 @@ export class CniPlugin {
         return successAnswer(await this.#add(environment, parseConfig(stdin)));
       case "DEL":
         parseVersion(stdin);
+        // A container that the previous release has attached has left no mark yet.
+        await this.#mark(environment, stdin).catch(() => undefined);
         await this.#options.endpoints.detach(environment);
         return successAnswer();
       case "CHECK":
@@ -135,7 +135,8 @@ export class CniPlugin {
     const { endpoints } = this.#options;
     const { containerId, ifname } = environment;
     const delegated = isDelegated(config);
-    const network = this.#networkOf(config);
+    const { networkOfList, markList } = await loadLists();
+    const network = await networkOfList(this.#options, config);
     if (!delegated && config.prevResult) {
       throw new FabricError(
         "CNI_CONFIG_INVALID",
@@ -157,6 +158,7 @@ export class CniPlugin {
     };
     const podman = !delegated && isPodmanRequest(request) && (await this.#podmanLabels(request));
     const endpoint = await endpoints.attach({ ...request, ...(podman && { podman }) });
+    await markList(this.#options, config, network);
     if (!endpoint.link) return this.#delegatedResult(config, endpoint);
     const dns = config.dns ?? dnsOf(request, endpoint.link.gateways);
     return interfaceResult(config.cniVersion, endpoint.link, dns);
@@ -201,7 +203,7 @@ export class CniPlugin {
   async #status(config: CniConfig): Promise<void> {
     const { addresses, endpoints } = this.#options;
     requireVersion(config, "STATUS", "1.1.0");
-    await addresses.assertCanAllocate(this.#networkOf(config));
+    await addresses.assertCanAllocate(await (await loadLists()).networkOfList(this.#options, config));
     await endpoints.assertWritable();
   }
 
@@ -235,11 +237,9 @@ export class CniPlugin {
     );
   }
 
-  /** Returns `network` of the configuration, else the network with the configuration's name, else `default`. */
-  #networkOf(config: CniConfig): string {
-    const named = namedNetwork(config);
-    if (named !== undefined) return named;
-    return this.#options.networks.network(config.name) ? config.name : defaultNetwork;
+  async #mark(ref: EndpointRef, stdin: Uint8Array): Promise<void> {
+    const network = this.#options.endpoints.get(ref)?.request.network;
+    if (network) await (await loadLists()).markList(this.#options, parseConfig(stdin), network);
   }
 
   /** @throws CNI_CONFIG_INVALID for an MTU below IPv6's minimum, in a network with IPv6 */

@@ -1,7 +1,7 @@
 /**
  * Keeps the stopped containers of one owner out of the next network of the same name. Heddle does not see a stopped container,
  * and a network of Docker or podman finds Heddle's by its name. So each of them has the mark of the network that it was made for.
- * A runtime removes a network only together with its containers. The configuration of CNI has no such life. Pure.
+ * A runtime removes a network only together with its containers. For a CNI list, the agent keeps the mark. Pure.
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { type OwnedNetwork, tenantOfNetwork } from "../../base/tenancy/index.ts";

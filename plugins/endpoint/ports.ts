@@ -42,6 +42,9 @@ export interface NetworkDirectory {
   network(name: string): NetworkView | undefined;
 }
 
+/** Returns true, and notes the flaw for the dry run, while a fabric must still accept what the previous release did. */
+export type Tolerates = (flaw: string) => boolean;
+
 /** Implemented by the overlay's `Reconciler`. */
 export interface EndpointLinks {
   /** Idempotent; a failed attach leaves nothing. */

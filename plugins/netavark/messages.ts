@@ -20,26 +20,29 @@ const port = z.int().min(0).max(65_535);
 
 const flag = z.enum(["true", "false"]);
 
-/** A podman network. `options` are those of `podman network create -o`. */
+/** The options of `podman network create -o`. A new network is refused for any other. */
+export const podmanOptions = z.looseObject({
+  network: z.string().min(1).optional(),
+  /** The driver adds it (endpoint/network-mark.ts). */
+  network_mark: z.string().optional(),
+  mtu: z.coerce.number().int().min(68).max(65_535).optional(),
+  isDefaultGateway: flag.optional(),
+  /** Same meaning as in podman's own drivers. */
+  no_default_route: flag.optional(),
+  isolate: z.string().optional(),
+  vrf: z.string().optional(),
+});
+
 export const podmanNetwork = z.looseObject({
   name: z.string().min(1),
   internal: z.boolean().default(false),
   subnets: z.array(z.unknown()).nullish(),
   routes: z.array(z.unknown()).nullish(),
   network_dns_servers: z.array(z.unknown()).nullish(),
-  options: z
-    .looseObject({
-      network: z.string().min(1).optional(),
-      /** The driver adds it (endpoint/network-mark.ts). */
-      network_mark: z.string().optional(),
-      mtu: z.coerce.number().int().min(68).max(65_535).optional(),
-      isDefaultGateway: flag.optional(),
-      /** Same meaning as in podman's own drivers. */
-      no_default_route: flag.optional(),
-      isolate: z.string().optional(),
-      vrf: z.string().optional(),
-    })
-    .nullish(),
+  network_interface: z.string().nullish(),
+  ipv6_enabled: z.boolean().nullish(),
+  ipam_options: z.looseObject({ driver: z.string().optional() }).nullish(),
+  options: podmanOptions.nullish(),
 });
 
 export type PodmanNetwork = z.infer<typeof podmanNetwork>;

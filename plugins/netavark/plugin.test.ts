@@ -127,8 +127,18 @@ describe("the settings of a container", () => {
     expect(answer).toMatchObject(
       upstream === "heddle"
         ? { dns_server_ips: [], dns_search_domains: ["web.docker.heddle"] }
-        : { dns_server_ips: [heddle], dns_search_domains: [] },
+        : { dns_server_ips: options.length > 0 ? [] : [heddle], dns_search_domains: [] },
     );
+  });
+
+  test.each([
+    [false, []],
+    [true, [heddle]],
+  ])("with --dns and ignoresOwnDns=%s, give it the name servers %j", async (ignoresOwnDns, servers) => {
+    const spec = JSON.stringify({ containerCreateCommand: ["podman", "run", "--dns", "192.0.2.53", "box"] });
+    const podman = { spec: async () => spec, network: async () => undefined };
+    plugin = new NetavarkPlugin({ ...rig, podman, version: "", ignoresOwnDns });
+    expect((await setup()).answer).toMatchObject({ dns_server_ips: servers });
   });
 });
 
@@ -153,6 +163,10 @@ describe("create", () => {
     ["a subnet", { subnets: [{ subnet: "10.0.0.0/8" }] }, /omit --subnet/],
     ["a route", { routes: [{ destination: "10.9.0.0/16", gateway: "10.1.0.1" }] }, /omit --route/],
     ["a DNS server", { network_dns_servers: ["10.9.0.53"] }, /omit --dns/],
+    ["an option without effect", { options: { metric: "5" } }, /-o "metric" has no effect/],
+    ["an interface name", { network_interface: "br0" }, /omit --interface-name/],
+    ["DHCP", { ipam_options: { driver: "dhcp" } }, /omit --ipam-driver/],
+    ["IPv6 that the network lacks", { ipv6_enabled: true }, /omit --ipv6/],
     ["an MTU that is none", { options: { mtu: "many" } }, /options.mtu/],
   ])("refuses %s in one sentence", async (_, more, says) => {
     expect(await call(["create"], { ...network, ...more })).toEqual({
@@ -184,6 +198,15 @@ describe("an option that restricts access", () => {
     expect(await call(["create"], { ...network, ...option })).toEqual(refusal);
     expect(await setup({ network: { ...network, ...option } })).toEqual(refusal);
     expect(await traces(rig)).toEqual([]);
+  });
+
+  test("isolate is refused for a new network that is only a part of Heddle's", async () => {
+    useNetwork({ policy: "isolated", separate: true });
+    const isolated = { ...network, options: { isolate: "true", network: "web" } };
+    expect((await call(["create"], isolated)).status).toBe(0);
+    const { answer } = await call(["create"], { ...isolated, name: "front" });
+    expect(answer).toEqual({ error: expect.stringContaining("-o isolate cannot keep") });
+    expect((await setup({ network: { ...isolated, name: "front" } })).status).toBe(0);
   });
 
   test.each([

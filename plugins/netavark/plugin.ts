@@ -8,7 +8,7 @@
  */
 
 import type * as z from "zod";
-import { familyOf } from "../../base/addr/index.ts";
+import { cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
@@ -17,7 +17,7 @@ import { searchDomains } from "../cni/podman-dns.ts";
 import { bridgeOptionsIn, defaultHostIp, unfollowedOptions } from "../docker/driver/bridge-options.ts";
 import type { AttachRequest, EndpointForm, PodmanSettings, PortRequest } from "../endpoint/endpoint.ts";
 import { isLeftOver, leftOverRefusal, markOf } from "../endpoint/network-mark.ts";
-import type { NetworkDirectory } from "../endpoint/ports.ts";
+import type { NetworkDirectory, NetworkView } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
 import { installedPodman, type Podman, readSettings } from "./container-settings.ts";
 import {
@@ -25,6 +25,7 @@ import {
   type PodmanNetwork,
   podmanContainer,
   podmanNetwork,
+  podmanOptions,
   type StatusBlock,
 } from "./messages.ts";
 
@@ -38,6 +39,8 @@ export interface NetavarkPluginOptions {
   readonly networks: NetworkDirectory;
   /** Heddle's own version. */
   readonly version: string;
+  /** True until the upgrade is finished: the previous release gave Heddle's name server to a container with `--dns`. */
+  readonly ignoresOwnDns?: boolean;
   /** Default: the program in PATH. */
   readonly podman?: Podman;
 }
@@ -98,6 +101,7 @@ export class NetavarkPlugin {
       );
     }
     this.#assertRestricted(network);
+    assertFollowed(network, view);
     return {
       ...network,
       options: { ...network.options, network: name, network_mark: markOf(view) },
@@ -158,7 +162,7 @@ export class NetavarkPlugin {
       form,
     };
     const { link } = await this.#options.endpoints.attach(request);
-    return statusOf(request, link);
+    return statusOf(request, link, !this.#options.ignoresOwnDns && request.podman?.ownDns !== undefined);
   }
 
   /** Options of the network win over labels, and stand in for them if podman reports none. */
@@ -184,6 +188,25 @@ export function infoOf(version: string): object {
 
 export function errorAnswer(error: string): CniAnswer {
   return { status: 1, stdout: `${JSON.stringify({ error })}\n` };
+}
+
+/** Only a new network is refused for these, so that the containers of an existing one still start. */
+function assertFollowed(network: PodmanNetwork, { pools }: NetworkView): void {
+  const name = fabricNetwork(network);
+  const known = Object.keys(podmanOptions.shape);
+  const unknown = Object.keys(network.options ?? {}).find((key) => !known.includes(key));
+  if (unknown !== undefined) throw invalid(`-o ${JSON.stringify(unknown)} has no effect in Heddle; omit it`);
+  if ((network.options?.isolate ?? "false") !== "false" && network.name !== name)
+    throw invalid(
+      `-o isolate cannot keep this network apart from the rest of Heddle's network "${name}"; omit it, or create a Heddle network "${network.name}"`,
+    );
+  if (network.network_interface) throw invalid("Heddle creates no bridge; omit --interface-name");
+  if (!["", "none", "host-local"].includes(network.ipam_options?.driver ?? ""))
+    throw invalid("addresses come from Heddle's network; omit --ipam-driver");
+  if (network.ipv6_enabled && pools.every(({ cidr }) => cidrFamily(cidr) === 4))
+    throw invalid(
+      `Heddle's network "${name}" has no IPv6; omit --ipv6, or run \`heddle network update ${name} --ipv6\``,
+    );
 }
 
 /** Name of the fabric's network: from an option, else the name of podman's network. */
@@ -227,6 +250,7 @@ function portRequests({ port_mappings: mappings }: PodmanContainer): readonly Po
 function statusOf(
   { ifname, network, podman }: AttachRequest,
   link: AttachedEndpoint | undefined,
+  usesOwnDns: boolean,
 ): StatusBlock {
   const { addresses = [], gateways = [], mac = "" } = link ?? {};
   const subnets = addresses.map((ip) => {
@@ -238,7 +262,8 @@ function statusOf(
   const isForwarded = podman?.aardvark?.upstream === "heddle";
   return {
     dns_search_domains: isForwarded ? searchDomains(network) : [],
-    dns_server_ips: isForwarded ? [] : gateways.slice(0, 1),
+    // podman writes the servers of `--dns` only if no network names one.
+    dns_server_ips: isForwarded || usesOwnDns ? [] : gateways.slice(0, 1),
     interfaces: { [ifname]: { mac_address: mac, subnets } },
   };
 }

@@ -255,7 +255,7 @@ describe("inside a container", () => {
     docker(h2, "rm", "-f", "blog-app-1");
   });
 
-  test("the status names a container whose network has options without effect, until they are removed", async () => {
+  test("a network is refused for options without effect, until they are removed", async () => {
     fabric.ask(h1, "network", "create", "mail", "--pool", "10.12.0.0/16");
     const start = (...options: readonly string[]) => {
       const flags = options.map((each) => `--opt=com.docker.network.${each}`);
@@ -265,14 +265,10 @@ describe("inside a container", () => {
     expect(() => start("host_ipv4=10.77.1.99")).toThrow(
       /cannot follow com.docker.network.host_ipv4.*empty value/,
     );
-    start("host_ipv4=", "bridge.name=br-mail", "bridge.enable_icc=true");
-    await expect
-      .poll(differences)
-      .toMatch(/no effect on containers: postfix \(com.docker.network.bridge.name\)/);
-
-    docker(h1, "rm", "-f", "postfix");
-    docker(h1, "network", "rm", "mail");
-    start("bridge.enable_icc=true");
+    expect(() => start("bridge.name=br-mail")).toThrow(
+      /cannot follow com.docker.network.bridge.name.*without/,
+    );
+    start("host_ipv4=", "bridge.enable_icc=true");
     await waitFor(
       "its name",
       () => lookUp(h1, "asker", "postfix.mail.docker.heddle").length === 1 || undefined,

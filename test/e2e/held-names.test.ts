@@ -30,13 +30,19 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.dispose());
 
+/** Each owner of the network has a list with a name of its own. */
+let owners = 0;
+const plugins = [{ type: "heddle", network: "physics", capabilities: { portMappings: true } }];
 const runtime = (host: Host) =>
-  cluster.cniWith(host, { type: "heddle", network: "physics", capabilities: { portMappings: true } });
+  cluster.cniWith(host, { cniVersion: "1.1.0", name: `physics${owners}`, plugins });
 
 async function addTenant(): Promise<void> {
   cluster.fabric.ask(s1, "tenant", "add", "physics", "--pool", "10.61.0.0/16");
   await allApplied(s1);
   clients = [s1, n1].map((host) => cluster.container(host));
+  if (owners > 0)
+    await expect(runtime(s1).add(cluster.container(s1).attachment)).rejects.toThrow(/a new .*name/);
+  owners++;
   for (const [at, host] of [s1, n1].entries()) await runtime(host).add((clients[at] as Container).attachment);
 }
 

@@ -100,8 +100,14 @@ function file(name: string, content: unknown): string {
 const tokenOf = (team: Team) => tokens.get(team) ?? "";
 const clientIn = (team: Team) =>
   containers.findLast((each) => each.team === team && each.host === n1)?.container as Container;
+/** A successor needs a list with a name of its own. */
+let removals = 0;
 const runtimeOf = (team: Team, host: Host) =>
-  cluster.cniWith(host, { ...cluster.cni(host).list.plugins[0], type: "heddle", network: team });
+  cluster.cniWith(host, {
+    cniVersion: "1.1.0",
+    name: `${team}${removals}`,
+    plugins: [{ ...cluster.cni(host).list.plugins[0], type: "heddle", network: team }],
+  });
 const heddleAs = (team: Team, ...args: string[]) =>
   n1.run(n1.heddle(...args), { env: { HEDDLE_TOKEN: tokenOf(team) } });
 
@@ -398,6 +404,7 @@ test("the operator sees both tenants, and removes one only after its containers"
 }, 180_000);
 
 test("it observes the same after the other tenant was added again, and a backup was restored", async () => {
+  removals++;
   await deploy("genomics");
   const backup = join(s2.dataDir, "backup");
   s2.run(s2.heddle("snapshot", "save", backup, "--user-data"));

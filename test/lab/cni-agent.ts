@@ -88,6 +88,7 @@ export async function startCniAgent(network: NetworkSpec): Promise<CniAgent> {
 
   const plugin = new CniPlugin({
     endpoints,
+    store,
     addresses: ipam,
     networks: { network: (name) => networks.get(name) },
     clock: systemClock,

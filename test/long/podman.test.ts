@@ -208,9 +208,12 @@ describe("names", () => {
     host.sh("podman rm -f v6 dual");
   });
 
-  test("the status says that --dns has no effect", () => {
+  test("--dns replaces the names of Heddle, as the status says", () => {
     run("--network shop --dns 192.0.2.53");
-    expect(problems()).toMatchObject([{ summary: "Heddle does not use the --dns servers of both" }]);
+    expect(host.sh("podman exec both /bin/busybox grep nameserver /etc/resolv.conf").trim()).toBe(
+      "nameserver 192.0.2.53",
+    );
+    expect(problems()).toMatchObject([{ summary: expect.stringMatching(/--dns servers of both$/) }]);
     run("--network shop");
     expect(problems()).toEqual([]);
   });

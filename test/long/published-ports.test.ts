@@ -236,6 +236,7 @@ test("a port of a program or of Docker's bridge is refused, and they can take on
   await conflicts().toBeUndefined();
   // Heddle has 8002 by IPv4 only, and 8003 by IPv6 only.
   engine.docker(...runArguments("apart", "docker-dual", "[::]:8002", "0.0.0.0:8003"));
+  engine.docker("rm", "-f", "apart");
   const listen = [process.execPath, join(import.meta.dirname, "../lab/who.ts"), "serve", "host", "8002"];
   expect((await host.runAsync(["timeout", "20", ...listen])).stderr).toContain("EADDRINUSE");
   expect(engine.tryDocker(...runArguments("rival", "docker-dual", "[::]:8001")).stderr).toContain("in use");
@@ -248,7 +249,7 @@ test("a port of a program or of Docker's bridge is refused, and they can take on
   const ofProgram = expect.stringMatching(/^container heddle-dual and the program .* 8002\/\w+, 8002\//);
   await startHeddle(heddleCommand());
   await conflicts().toEqual([expect.stringMatching(rival), ofProgram]);
-  engine.docker("rm", "-f", "late", "apart", "rival");
+  engine.docker("rm", "-f", "late", "rival");
   await conflicts().toEqual([ofProgram]);
   await program.killHard();
   await conflicts().toBeUndefined();

@@ -51,9 +51,9 @@ export const endpointCodes = [
   "ENDPOINT_PORT_TAKEN",
   /**
    * The container would be in a tenant's network, and also in one of another tenant or of the operator. Or another CNI plugin
-   * would create its interface in a tenant's network. Or the network of Docker or podman is left from an earlier owner of the name.
+   * would create its interface in a tenant's network. Or the network of Docker or podman, or the CNI list, is left from an earlier owner of the name.
    * Fix: Keep the container in the networks of one tenant, and offer common services in a network with `--policy shared`.
-   * Recreate a network that is left over.
+   * Recreate a network that is left over, or give the list a new name.
    */
   "ENDPOINT_TENANT_CONFLICT",
   /**

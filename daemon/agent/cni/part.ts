@@ -7,23 +7,35 @@ import { cniSocket, netavarkSocket } from "../../process/options.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
+import { journalPart } from "../node/part.ts";
+
+/** Maximum number of flaws of CNI lists that are kept for the dry run of an upgrade. */
+const toleratedMax = 20;
 
 export const cniPart = agentPart({
   name: "cni",
-  needs: { dataplane: dataplanePart },
-  open({ options: { runDir }, clock, teardown }, { dataplane }) {
+  needs: { dataplane: dataplanePart, journal: journalPart },
+  open({ options: { runDir }, clock, teardown }, { dataplane, journal: store }) {
     const { endpoints, ipam: addresses, networks } = dataplane;
     const onDelegated = () => dataplane.applyDelegatedPools();
+    const tolerated = new Set<string>();
+    const tolerates = (flaw: string) => {
+      if (dataplane.view.isRaised) return false;
+      if (tolerated.size < toleratedMax) tolerated.add(flaw);
+      return true;
+    };
     const plugins = {
-      [cniSocket]: new CniPlugin({ endpoints, addresses, networks, clock, onDelegated }),
+      [cniSocket]: new CniPlugin({ endpoints, addresses, networks, store, tolerates, clock, onDelegated }),
       [netavarkSocket]: {
         async answer(request: Uint8Array) {
           const { NetavarkPlugin } = await loadNetavark();
-          return new NetavarkPlugin({ endpoints, networks, version }).answer(request);
+          const ignoresOwnDns = !dataplane.view.isRaised;
+          return new NetavarkPlugin({ endpoints, networks, version, ignoresOwnDns }).answer(request);
         },
       },
     };
     return {
+      value: { tolerated },
       async serve() {
         for (const [name, plugin] of Object.entries(plugins)) {
           const answer = (request: Uint8Array) => plugin.answer(request);

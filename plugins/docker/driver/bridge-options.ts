@@ -1,7 +1,6 @@
 /**
  * The options of Docker's own drivers that restrict access. A Compose file keeps them when its driver changes, so Heddle
- * follows or refuses each one. It also follows those that open a network to routed clients. Harmless options, such as
- * `bridge.name`, have no effect, which features/docker/differences.ts reports. Pure.
+ * follows or refuses each one. It also follows those that open a network to routed clients. Pure.
  *
  * Source: https://docs.docker.com/engine/network/port-publishing/
  */
@@ -58,17 +57,23 @@ const restrictions: readonly Restriction[] = [
     cure: "with an empty value, and use `heddle route add` for a fixed outgoing address",
   })),
   {
+    key: trustedKey,
+    isFollowed: (value) => trustedInterfaces({ [trustedKey]: value }).join(":") === value,
+    cure: `with at most ${trustedMax} interface names, separated by colons`,
+  },
+  {
     key: "encrypted",
     isFollowed: (value, { backend }) => isFalse(value) || backend === "wireguard",
     cure: "with -o heddle.backend=wireguard",
   },
 ];
 
+export const bridgeKeys: readonly string[] = restrictions.map(({ key }) => key);
+
 /** Returns only the options that can change access. */
 export function bridgeOptionsIn(options: Readonly<Record<string, unknown>>): BridgeOptions {
-  const keys = [...restrictions.map(({ key }) => key), trustedKey];
   return Object.fromEntries(
-    keys.flatMap((key) => (options[key] === undefined ? [] : [[key, String(options[key])]])),
+    bridgeKeys.flatMap((key) => (options[key] === undefined ? [] : [[key, String(options[key])]])),
   );
 }
 

@@ -512,6 +512,8 @@ describe("an option of Docker's own drivers", () => {
     ["com.docker.network.host_ipv4", "192.0.2.99"],
     ["com.docker.network.host_ipv6", "2001:db8::99"],
     ["encrypted", ""],
+    [`${bridge}.name`, "br-mail"],
+    ["parent", "eth0"],
   ])("is refused before a network is created: %s=%s", async (key, value) => {
     const rig = await dockerRig(await dockerNode());
     const pool = await requestPool(rig, { Pool: "10.2.0.0/24" });
@@ -525,7 +527,7 @@ describe("an option of Docker's own drivers", () => {
 
   test("is accepted if it restricts nothing", async () => {
     const options = {
-      [`${bridge}.name`]: "br-mail",
+      "com.docker.network.enable_ipv6": "false",
       [`${bridge}.enable_icc`]: "true",
       [`${bridge}.enable_ip_masquerade`]: "1",
       [`${bridge}.inhibit_ipv4`]: "False",
@@ -533,6 +535,24 @@ describe("an option of Docker's own drivers", () => {
       [`${bridge}.trusted_host_interfaces`]: "eth1",
     };
     await createNetwork(await dockerRig(await dockerNode(demo)), "n1", { Pool: "10.1.0.0/24" }, options);
+  });
+
+  test("without effect is accepted in a network that Swarm has stored", async () => {
+    const id = "u1x0k3pz5c8m2v7n4q9w6e1rt";
+    await createNetwork(
+      await dockerRig(await dockerNode(demo)),
+      id,
+      { Pool: "10.1.0.0/24" },
+      { parent: "eth0" },
+    );
+  });
+
+  test("is refused for the IPAM driver", async () => {
+    const rig = await dockerRig(await dockerNode(demo));
+    const message = { AddressSpace: "heddle", Options: { "heddle.netwrok": "demo" } };
+    expect((await rig.call("IpamDriver.RequestPool", message))["Error"]).toContain(
+      '"heddle.netwrok" has no effect',
+    );
   });
 
   test("turns masquerading off in a new network, and is refused in one that masquerades", async () => {

@@ -16,6 +16,7 @@ import {
 } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import { shellLine } from "../../../host/index.ts";
 import { isLeftOver, markOf } from "../../endpoint/network-mark.ts";
 import { isSwarmId } from "../engine/network.ts";
@@ -48,6 +49,12 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   const { journal, plan, addresses, clock } = parts;
   const { NetworkID: id } = message;
   const options = networkOptions(message.Options);
+  // Swarm repeats this call for a network that it has stored, whenever the node gets a first task in it.
+  if (options.unknown.length > 0 && !isSwarmId(id) && !journal.networks.get(id))
+    throw new FabricError(
+      "DOCKER_OPTION_INVALID",
+      `create the Docker network: Heddle cannot follow ${someOf(options.unknown)}; create the network without that`,
+    );
   const pools = [...message.IPv4Data, ...message.IPv6Data].map((data) => poolOf(journal, id, data));
   if (pools.length === 0) throw invalid(id, "it has no subnet; create it with --ipam-driver heddle");
   const name = nameOf(id, options, pools);

@@ -1,13 +1,12 @@
 /**
- * Options of `docker network create`: those given with `-o`, and the engine's own. An unknown option that
- * begins with `heddle.` is an error, because it would otherwise be ignored silently. Options of other programs
- * are ignored, except those of bridge-options.ts.
+ * Options of `docker network create`: those given with `-o`, and the engine's own. Each option is followed
+ * or refused. Those of Docker's own drivers are in bridge-options.ts.
  */
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import { type Isolation, isolations } from "../../../ipam/index.ts";
 import { backendNames } from "../../../overlay/index.ts";
-import { type BridgeOptions, bridgeOptionsIn } from "./bridge-options.ts";
+import { type BridgeOptions, bridgeKeys, bridgeOptionsIn } from "./bridge-options.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
@@ -34,6 +33,8 @@ export interface NetworkOptions {
   readonly mayHaveFixed?: boolean;
   readonly labels?: Readonly<Record<string, string>>;
   readonly bridgeOptions: BridgeOptions;
+  /** The keys that would have no effect. */
+  readonly unknown: readonly string[];
 }
 
 const size = z
@@ -76,6 +77,14 @@ const known: ReadonlySet<string> = new Set([
   markOption,
 ]);
 
+/** The engine itself follows the last two. */
+export const acceptedOptions: readonly string[] = [
+  ...Object.keys(schema.shape),
+  ...bridgeKeys,
+  "com.docker.network.enable_ipv4",
+  "com.docker.network.enable_ipv6",
+];
+
 /** @throws DOCKER_OPTION_INVALID */
 export function networkOptions(options: Readonly<Record<string, unknown>>): NetworkOptions {
   const parsed = schema.safeParse(options[genericKey] ?? {});
@@ -93,6 +102,9 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
     .map(([key, value]) => [key.slice(labelPrefix.length), String(value)] as const);
   return {
     bridgeOptions: bridgeOptionsIn(given),
+    unknown: Object.keys(given).filter(
+      (key) => !acceptedOptions.includes(key) && !key.startsWith(labelPrefix),
+    ),
     ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
     ...(network !== undefined && { network }),
     ...(given[createOption] === "false" && { mustExist: true }),

@@ -56,6 +56,12 @@ export class PoolDriver {
         message.Pool,
         `the address space is ${JSON.stringify(message.AddressSpace)}, not "${addressSpace}"`,
       );
+    const unknown = Object.keys(message.Options).find((key) => key !== networkOption);
+    if (unknown !== undefined)
+      throw poolInvalid(
+        message.Pool,
+        `--ipam-opt ${JSON.stringify(unknown)} has no effect in Heddle; omit it`,
+      );
     const family: Family = message.V6 ? 6 : 4;
     const requestedNetwork = message.Options[networkOption];
     const named = requestedNetwork === undefined ? undefined : plan.network(requestedNetwork);

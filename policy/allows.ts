@@ -9,7 +9,7 @@ import { cidrContains, type Ip } from "../base/addr/index.ts";
 import { domainPatternsOf, matchesDomainName } from "./domain-names.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
-import { hasMembers, type PeerCandidate, peerGroup, selectsPeer } from "./peer-group.ts";
+import { hasMembers, labelSetsOf, type PeerCandidate, peerGroup, selectsPeer } from "./peer-group.ts";
 import { type PodPort, scopeOf } from "./pod.ts";
 
 /** One end of a connection. Without a network it is outside of the fabric. */
@@ -122,8 +122,10 @@ function decideByAll(
 }
 
 /** Whether the policy applies to an endpoint: as a container of its network, or as a pod of its namespace. */
-export function selects(policy: NetworkPolicy, { network, labels = {}, pod }: PeerCandidate): boolean {
-  if (policy.network === network) return matchesLabels(policy.endpoints, labels);
+export function selects(policy: NetworkPolicy, endpoint: PeerCandidate): boolean {
+  const { network, pod } = endpoint;
+  if (policy.network === network)
+    return labelSetsOf(endpoint).some((each) => matchesLabels(policy.endpoints, each));
   return (
     typeof pod === "object" && policy.network === scopeOf(pod) && matchesLabels(policy.endpoints, pod.labels)
   );

@@ -31,11 +31,13 @@ export {
 } from "./network-policy.ts";
 export {
   egressPortsOf,
+  type FurtherLabels,
   groupIdsOf,
   groupsDigest,
   hasMembers,
   isGroupNetwork,
   isSelectorPeer,
+  labelSetsOf,
   type PeerGroup,
   peerGroup,
   peerGroupsOf,

@@ -28,8 +28,21 @@ export interface PeerGroup {
   readonly peer: SelectorPeer;
 }
 
+/** Each of these sets puts a container under policies too. They are the same objects while they are unchanged. */
+export interface FurtherLabels {
+  /** Its labels without those of its image. A peer must match both these and all its labels. */
+  readonly ownLabels?: Labels | undefined;
+  /** Those of the containers that share its address, as in a pod of podman. They never make it a peer. */
+  readonly memberLabels?: readonly Labels[] | undefined;
+}
+
+/** Returns each set of labels by which a policy can select the container. */
+export function labelSetsOf({ labels = {}, ownLabels, memberLabels = [] }: PeerCandidate): readonly Labels[] {
+  return [labels, ...(ownLabels ? [ownLabels] : []), ...memberLabels.map((each) => ({ ...labels, ...each }))];
+}
+
 /** An endpoint or a node, as selectors see it. */
-export interface PeerCandidate {
+export interface PeerCandidate extends FurtherLabels {
   readonly network?: string | undefined;
   readonly networkLabels?: Labels | undefined;
   readonly labels?: Labels | undefined;
@@ -110,7 +123,7 @@ export function withoutNetworkLabels(peer: SelectorPeer): SelectorPeer {
 
 /** Whether a peer of a policy in `ownNetwork` selects this endpoint. */
 export function selectsPeer(ownNetwork: string, peer: SelectorPeer, candidate: PeerCandidate): boolean {
-  const { network: name, networkLabels: ofNetwork, labels = {}, pod } = candidate;
+  const { network: name, networkLabels: ofNetwork, labels = {}, ownLabels, pod } = candidate;
   if (peer.kind === "pods")
     return (
       typeof pod === "object" &&
@@ -120,7 +133,8 @@ export function selectsPeer(ownNetwork: string, peer: SelectorPeer, candidate: P
   return (
     name !== undefined &&
     selectsNetwork(ownNetwork, peer, { name, labels: ofNetwork }) &&
-    matchesLabels(peer.endpoints, labels)
+    matchesLabels(peer.endpoints, labels) &&
+    (!ownLabels || matchesLabels(peer.endpoints, ownLabels))
   );
 }
 

@@ -140,6 +140,7 @@ export async function followContainers(
       // The inspection after the start follows in any case.
       ownDns.noteCreated(inspect).catch(() => undefined);
     },
+    onRunning: (running) => labels.learnMembers("docker", running),
     onFacts: (facts) => {
       names.learn(facts);
       ownDns.learn(facts);

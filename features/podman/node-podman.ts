@@ -4,6 +4,7 @@ import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { AgentContext, Dataplane, Owners, TenantProblem } from "../../daemon/agent/index.ts";
 import {
+  type DockerLabels,
   EngineClient,
   ImageRequests,
   isOfPodman,
@@ -28,6 +29,7 @@ interface Needed {
   readonly dataplane: Dataplane;
   readonly journal: Store;
   readonly access: OpenServices;
+  readonly labels: Pick<DockerLabels, "learnMembers">;
   readonly onTenants: (listener: () => void) => void;
   readonly policies: Pick<NodePolicies, "all">;
 }
@@ -71,6 +73,7 @@ export class NodePodman {
       },
       networkOf: (ip) => dataplane.ipam.leaseAt(ip)?.network,
       isCutOff: () => false,
+      onRunning: (running) => needed.labels.learnMembers("podman", running),
       bridgeAddresses: (signal) => bridgeAddresses(kernel, engine, nodeAddress(), signal),
       node,
       get nodeAddress() {
@@ -112,7 +115,7 @@ export class NodePodman {
       ipv6Only,
       policies: policies.all,
       services: registry.services().filter(isOfPodman).length,
-      ...(registrar && { registrar: { ...registrar.status(), running: registrar.containers() } }),
+      ...(registrar && { registrar: registrar.status() }),
     };
   }
 

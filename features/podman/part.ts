@@ -9,6 +9,7 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { isOfPodman, isPodmanRequest } from "../../plugins/index.ts";
+import { containersPart } from "../docker/part.ts";
 import { openServicesPart } from "../open-access/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import type { NodePodman } from "./node-podman.ts";
@@ -24,8 +25,12 @@ export const podmanPart = agentPart({
     tenants: tenantServicesPart,
     journal: journalPart,
     access: openServicesPart,
+    facts: containersPart,
   },
-  async open(context, { node, underlay, registrations, dataplane, policies, tenants, journal, access }) {
+  async open(
+    context,
+    { node, underlay, registrations, dataplane, policies, tenants, journal, access, facts },
+  ) {
     const registry = registrations.backend;
     let opened: Promise<NodePodman> | undefined;
     let podman: NodePodman | undefined;
@@ -44,6 +49,7 @@ export const podmanPart = agentPart({
         policies,
         journal,
         access,
+        labels: facts.labels,
         onTenants: tenants.onChange,
       };
       opened = import("./node-podman.ts").then(

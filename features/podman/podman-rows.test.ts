@@ -39,13 +39,13 @@ test("containers of an earlier release are a problem only while a policy exists"
 });
 
 test("without the socket, a pod is a problem only in a network with a policy", () => {
-  const registrar = { engine: "absent", problems: [], running: [] } as const;
+  const registrar = { engine: "absent", problems: [] } as const;
   const requests = [request("pair", { labels: {}, isPod: true })];
-  expect(summaries({ requests, registrar })).toEqual([expect.stringContaining("misses a container in pair")]);
+  expect(summaries({ requests, registrar })).toEqual([expect.stringContaining("of the containers in pair")]);
   expect(summaries({ requests, registrar, policies: [] })).toBeUndefined();
 });
 
 test("services are reported as outdated when the socket is lost", () => {
-  const registrar = { engine: "lost", problems: [], running: [] } as const;
+  const registrar = { engine: "lost", problems: [] } as const;
   expect(summaries({ services: 1, registrar })).toEqual([expect.stringContaining("may be outdated")]);
 });

@@ -5,13 +5,8 @@ import { type Problem, problemOfFault } from "../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
 import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
-import {
-  type AttachRequest,
-  type ContainerFacts,
-  containerName,
-  type Registrar,
-} from "../../plugins/index.ts";
-import { type NetworkPolicy, selects } from "../../policy/index.ts";
+import { type AttachRequest, containerName, type Registrar } from "../../plugins/index.ts";
+import type { NetworkPolicy } from "../../policy/index.ts";
 
 const problemsPerKindMax = 3;
 
@@ -24,7 +19,6 @@ export interface PodmanFacts {
   /** Absent if this part registers nothing. */
   readonly registrar?: Pick<ReturnType<Registrar["status"]>, "engine" | "problems"> & {
     readonly ignored?: string;
-    readonly running: readonly Pick<ContainerFacts, "name" | "labels" | "sharesNetworkOf">[];
   };
 }
 
@@ -33,7 +27,7 @@ export function podmanRows(facts: PodmanFacts): readonly ComponentStatus[] {
   const { requests, services } = facts;
   if (requests.length + services === 0) return [];
   const containers = new Set(requests.map(({ containerId }) => containerId)).size;
-  const problems = [labelProblems, memberProblems, serviceProblems, nameProblems].flatMap((find) =>
+  const problems = [labelProblems, serviceProblems, nameProblems].flatMap((find) =>
     find(facts).slice(0, problemsPerKindMax),
   );
   const lead = `${count(containers, "container or pod", "containers and pods")}, ${count(services, "service")}${facts.registrar?.ignored ?? ""}`;
@@ -94,31 +88,6 @@ function labelProblems({ requests, policies }: PodmanFacts): Problem[] {
   ];
 }
 
-/** Policies judge an address, so a container that shares the network of its pod, or of another container, has those labels. */
-function memberProblems({ requests, policies, registrar }: PodmanFacts): Problem[] {
-  return requests.flatMap((request) => {
-    const { containerId, network, podman } = request;
-    const members = (registrar?.running ?? []).filter(
-      ({ sharesNetworkOf }) => sharesNetworkOf === containerId,
-    );
-    const missed = members.filter(({ labels }) =>
-      policies.some(
-        (policy) =>
-          podman?.labels &&
-          !selects(policy, { network, labels: podman.labels }) &&
-          selects(policy, { network, labels: { ...podman.labels, ...labels } }),
-      ),
-    );
-    if (missed.length === 0) return [];
-    const owner = containerName(request);
-    return {
-      code: "podman-labels-unknown",
-      summary: `a policy selects the labels of ${someOf(missed.map(({ name }) => name).sort())}, but only those of ${owner} count, because they share its address`,
-      fix: `recreate ${owner} with these labels`,
-    };
-  });
-}
-
 function serviceProblems({ requests, policies, services, registrar }: PodmanFacts): Problem[] {
   if (!registrar) return [];
   if (registrar.engine === "connected")
@@ -141,7 +110,7 @@ function serviceProblems({ requests, policies, services, registrar }: PodmanFact
         ? "Heddle cannot register the services of"
         : podman?.isPod &&
           policies.some((policy) => policy.network === network) &&
-          "Heddle cannot check whether a policy misses a container in",
+          "policies miss the labels of the containers in",
     (names, effect) => socketProblem(`${effect} ${names}`),
   );
   return found.length === 0 && services > 0 ? [socketProblem("its services may be outdated")] : found;

@@ -3,6 +3,11 @@ import * as z from "zod";
 
 export const changesQuestion = { kind: "closing-runtimes" } as const;
 
-export const changesAnswer = z.object({ lists: z.array(z.string()), ownDns: z.array(z.string()) });
+export const changesAnswer = z.object({
+  lists: z.array(z.string()),
+  ownDns: z.array(z.string()),
+  images: z.array(z.string()),
+  members: z.array(z.string()),
+});
 
 export type RuntimeChanges = z.infer<typeof changesAnswer>;

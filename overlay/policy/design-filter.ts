@@ -7,6 +7,7 @@ import type { Ip } from "../../base/addr/index.ts";
 import {
   isOfCluster,
   type Labels,
+  labelSetsOf,
   matchesLabels,
   type NetworkPolicy,
   parseScope,
@@ -45,7 +46,7 @@ interface SelectedPolicies {
   /** The labels of an endpoint make a difference. */
   readonly selects: boolean;
   /** By the labels of an endpoint, which are the same object in each pass. */
-  readonly chains: WeakMap<Labels, EndpointChain>;
+  readonly chains: WeakMap<object, EndpointChain>;
 }
 
 const noLabels: Labels = {};
@@ -208,37 +209,39 @@ export class FilterDesigner {
   /** Returns "unknown" if it depends on labels that are not known yet. */
   #chainOf(
     prepared: Prepared,
-    { network, labels, pod }: PolicyEndpoint,
+    endpoint: PolicyEndpoint,
     direction: Direction,
     networks: readonly PolicyNetwork[],
   ): EndpointChain | "unknown" | undefined {
+    const { network, labels, pod } = endpoint;
     if (pod === "unknown") return pod;
     const ofNamespace = pod && prepared.get(scopeOf(pod))?.[direction];
-    const asPod = ofNamespace && this.#endpointChain(ofNamespace, pod.labels, direction, networks);
+    const asPod = ofNamespace && this.#endpointChain(ofNamespace, pod, direction, networks);
     const ofNetwork = prepared.get(network)?.[direction];
     if (!ofNetwork || ofNetwork.all.length === 0) return asPod;
     if (ofNetwork.selects && labels === undefined) return "unknown";
-    const asContainer = this.#endpointChain(ofNetwork, labels ?? noLabels, direction, networks);
+    const asContainer = this.#endpointChain(ofNetwork, endpoint, direction, networks);
     if (!asPod || asPod === openChain) return asContainer;
     return asContainer === openChain ? asPod : jointChain(asContainer, asPod, direction);
   }
 
   #endpointChain(
     policies: SelectedPolicies,
-    labels: Labels,
+    labelled: Pick<PolicyEndpoint, "labels" | "ownLabels" | "memberLabels">,
     direction: Direction,
     networks: readonly PolicyNetwork[],
   ): EndpointChain {
-    const known = policies.chains.get(labels);
+    const key = labelled.memberLabels ?? labelled.ownLabels ?? labelled.labels ?? noLabels;
+    const known = policies.chains.get(key);
     if (known) return known;
-    const selecting = policies.index
-      .candidates(labels)
-      .filter((policy) => matchesLabels(policy.endpoints, labels));
+    const selecting = labelSetsOf(labelled).flatMap((labels) =>
+      policies.index.candidates(labels).filter((policy) => matchesLabels(policy.endpoints, labels)),
+    );
     const made = endpointChain(
-      selecting.map((policy) => this.#chain(policy, direction, networks)),
+      [...new Set(selecting)].map((policy) => this.#chain(policy, direction, networks)),
       direction,
     );
-    policies.chains.set(labels, made);
+    policies.chains.set(key, made);
     return made;
   }
 

@@ -1,10 +1,10 @@
 /** The facts from which a node's packet filter is computed. */
 import type { Ip } from "../../base/addr/index.ts";
-import type { Labels, NetworkPolicy, Pod } from "../../policy/index.ts";
+import type { FurtherLabels, Labels, NetworkPolicy, Pod } from "../../policy/index.ts";
 import type { PolicyNetwork } from "./policy-chain.ts";
 
 /** An endpoint of this node. */
-export interface PolicyEndpoint {
+export interface PolicyEndpoint extends FurtherLabels {
   readonly network: string;
   readonly networkLabels?: Labels | undefined;
   readonly ips: readonly Ip[];

@@ -215,7 +215,12 @@ describe("ADD", () => {
     ["default", { name: "web" }, undefined],
   ])("a list of a removed tenant does not lead into %s", async (_, list, successor) => {
     const view = rig.networks.network("default") ?? { pools: [] };
-    const ofTenant = { ...view, labels: { "heddle.io/tenant": "web" }, createdAtMs: 1, generation: 99 };
+    const ofTenant = {
+      ...view,
+      labels: { "heddle.io/tenant": "web" },
+      createdAtMs: 1,
+      generation: Number.MAX_SAFE_INTEGER,
+    };
     const startAgent = (web: typeof view | undefined) => {
       const networks = { network: (name: string) => (name === "web" ? web : view) };
       plugin = new CniPlugin({ ...rig, networks, clock: systemClock, tolerates: () => true });

@@ -166,13 +166,13 @@ export class CniPlugin {
 
   /** podman passes no labels. Further arguments of CNI_ARGS win over them, and stand in for them if podman reports none. */
   async #podmanLabels(request: AttachRequest): Promise<PodmanSettings> {
-    const { installedPodman, readSettings } = await import("../netavark/container-settings.ts");
+    const { installedPodman, readSettings, withLabels } = await import("../netavark/container-settings.ts");
     const { containerId: id, aliases = [], labels: given = {} } = request;
     const container = { id, name: containerName(request), aliases };
     // The result of the plugin decides the name servers here, so the settings of DNS do not count.
     const { ownDns: _, aardvark: __, ...settings } = await readSettings(installedPodman, container);
     const hasOwn = Object.keys(given).some((key) => !/^(K8S_POD_.*|IgnoreUnknown|IP|MAC)$/.test(key));
-    return settings.labels || hasOwn ? { ...settings, labels: { ...settings.labels, ...given } } : settings;
+    return settings.labels || hasOwn ? withLabels(settings, given) : settings;
   }
 
   async #delegatedResult(config: CniConfig, endpoint: CompleteEndpoint): Promise<object> {

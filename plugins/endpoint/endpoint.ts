@@ -81,6 +81,8 @@ export interface AttachRequest extends EndpointRef {
 export interface PodmanSettings {
   /** For network policies, instead of the request's labels. Absent if they are unknown. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** `labels` without those of the image. Releases up to 0.10.0 omit them. */
+  readonly ownLabels?: Readonly<Record<string, string>>;
   /** Why podman reported nothing. */
   readonly failure?: string;
   readonly isPod?: true;

@@ -5,7 +5,7 @@
  * podman holds the locks of the container, its pod and the networks until the driver has answered. `inspect`, `ps`,
  * `network inspect` and the API would wait for them, and so would `generate spec` for the pod itself.
  *
- * Cost: one run of podman per interface, and two for a pod.
+ * Cost: one run of podman per interface, a further one for a pod, and one for the image of a container with labels.
  *
  * Sources: podman-generate-spec(1); `network_config_dir` in containers.conf(5); pkg/domain/infra/abi/play.go of podman 5.
  */
@@ -17,6 +17,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import { readFields } from "../docker/registrar/fields.ts";
+import { ownLabelsOf, requestDigests } from "../docker/registrar/requests.ts";
 import type { PodmanSettings } from "../endpoint/endpoint.ts";
 
 export const podmanLimits = {
@@ -33,6 +34,8 @@ export const podmanLimits = {
 export interface Podman {
   /** Returns the output of `podman generate spec`; undefined if podman has no such container. */
   spec(container: string, signal: AbortSignal): Promise<string | undefined>;
+  /** Returns the labels of an image as JSON. */
+  imageLabels(image: string, signal: AbortSignal): Promise<string | undefined>;
   /** Returns the file of a network; undefined for podman's default network, which has none. */
   network(name: string): Promise<string | undefined>;
 }
@@ -48,6 +51,7 @@ const texts = z.record(z.string(), z.string()).nullish();
 const words = z.array(z.string()).nullish();
 const specSchema = z.object({
   pod: z.string().optional(),
+  image: z.string().optional(),
   labels: texts,
   env: texts,
   command: words,
@@ -62,25 +66,29 @@ const networkSchema = z.object({
   network_dns_servers: words,
 });
 
+function askPodman(words: readonly string[], signal: AbortSignal): Promise<string | undefined> {
+  // podman would act on the variables that systemd has set for the agent.
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => /^(PATH$|CONTAINERS_)/.test(name)),
+  );
+  return new Promise((resolve, reject) => {
+    execFile(
+      "podman",
+      words,
+      { env, signal, maxBuffer: podmanLimits.specBytesMax },
+      (error, stdout, stderr) => {
+        if (!error) resolve(stdout);
+        else if (stderr.includes("could not find a pod or container")) resolve(undefined);
+        else reject(new Error(stderr.trim().split("\n").at(-1) || error.message));
+      },
+    );
+  });
+}
+
 export const installedPodman: Podman = {
-  spec: (container, signal) =>
-    new Promise((resolve, reject) => {
-      // podman would act on the variables that systemd has set for the agent.
-      const env = Object.fromEntries(
-        Object.entries(process.env).filter(([name]) => /^(PATH$|CONTAINERS_)/.test(name)),
-      );
-      const options = { env, signal, maxBuffer: podmanLimits.specBytesMax };
-      execFile(
-        "podman",
-        ["generate", "spec", "--compact", "--", container],
-        options,
-        (error, stdout, stderr) => {
-          if (!error) resolve(stdout);
-          else if (stderr.includes("could not find a pod or container")) resolve(undefined);
-          else reject(new Error(stderr.trim().split("\n").at(-1) || error.message));
-        },
-      );
-    }),
+  spec: (container, signal) => askPodman(["generate", "spec", "--compact", "--", container], signal),
+  imageLabels: (image, signal) =>
+    askPodman(["image", "inspect", "--format={{json .Labels}}", "--", image], signal),
   network: (name) =>
     readFile(join("/etc/containers/networks", `${name}.json`), "utf8").catch(() => undefined),
 };
@@ -100,8 +108,16 @@ export async function readSettings(podman: Podman, container: StartingContainer)
     if (!spec) return { failure: "its default storage has no such container" };
     const member = spec.pod ? await kubeMember(spec.pod, container, specOf) : undefined;
     const labels = { ...spec.labels, ...member?.labels };
+    const { image } = member ?? spec;
+    const ofImage =
+      image && Object.keys(labels).length > 0 ? await podman.imageLabels(image, signal) : undefined;
+    const fromImage = requestDigests({
+      labels: texts.parse(JSON.parse(ofImage ?? "null")) ?? {},
+      environment: {},
+    });
     return {
       labels,
+      ownLabels: ownLabelsOf({ labels, fromImage }),
       ...(spec.pod && { isPod: true }),
       ...(readFields(labels, (member ?? spec).env ?? {}).isNamed && { asksForService: true }),
       ...(await resolversOf(podman, spec)),
@@ -112,6 +128,18 @@ export async function readSettings(podman: Podman, container: StartingContainer)
       failure: signal.aborted ? "it did not answer in time" : why.slice(0, podmanLimits.failureCharsMax),
     };
   }
+}
+
+/** The labels of the request win over those that podman has reported. */
+export function withLabels(
+  settings: PodmanSettings,
+  given: Readonly<Record<string, string>>,
+): PodmanSettings {
+  return {
+    ...settings,
+    labels: { ...settings.labels, ...given },
+    ownLabels: { ...settings.ownLabels, ...given },
+  };
 }
 
 /**

@@ -17,6 +17,7 @@ beforeEach(async () => {
   networks = {};
   const podman: Podman = {
     spec: async (name) => specs[name] && JSON.stringify(specs[name]),
+    imageLabels: async () => JSON.stringify({ app: "vendor", tier: "a" }),
     network: async (name) => networks[name] && JSON.stringify(networks[name]),
   };
   plugin = new NetavarkPlugin({ ...rig, podman, version: "1.2.3" });
@@ -76,10 +77,14 @@ describe("the settings of a container", () => {
   test("have its labels, which replace neither its name nor an option of the network", async () => {
     specs["c1"] = { labels: { app: "db", tier: "a", K8S_POD_NAME: "other", "heddle.service": "db" } };
     await setup(requesting({ options: { tier: "b" } }));
-    expect(settings()).toEqual({
-      labels: { app: "db", tier: "b", K8S_POD_NAME: "first", "heddle.service": "db" },
-      asksForService: true,
-    });
+    const labels = { app: "db", tier: "b", K8S_POD_NAME: "first", "heddle.service": "db" };
+    expect(settings()).toEqual({ labels, ownLabels: labels, asksForService: true });
+  });
+
+  test("tell its own labels from those of its image", async () => {
+    specs["c1"] = { image: "i1", labels: { app: "vendor", tier: "b" } };
+    await setup();
+    expect(settings()?.ownLabels).toEqual({ tier: "b", K8S_POD_NAME: "first" });
   });
 
   test.each(["first-main", "main", "first-first"])("have those of its pod's container %s", async (member) => {
@@ -91,7 +96,8 @@ describe("the settings of a container", () => {
       [member]: { pod: "p1", labels: { app: "db" } },
     };
     await setup(requesting({ aliases: ["main", "c1", "first"] }));
-    expect(settings()).toEqual({ labels: { app: "db", K8S_POD_NAME: "first" }, isPod: true });
+    const labels = { app: "db", K8S_POD_NAME: "first" };
+    expect(settings()).toEqual({ labels, ownLabels: labels, isPod: true });
   });
 
   test.each([
@@ -136,7 +142,11 @@ describe("the settings of a container", () => {
     [true, [heddle]],
   ])("with --dns and ignoresOwnDns=%s, give it the name servers %j", async (ignoresOwnDns, servers) => {
     const spec = JSON.stringify({ containerCreateCommand: ["podman", "run", "--dns", "192.0.2.53", "box"] });
-    const podman = { spec: async () => spec, network: async () => undefined };
+    const podman = {
+      spec: async () => spec,
+      imageLabels: async () => undefined,
+      network: async () => undefined,
+    };
     plugin = new NetavarkPlugin({ ...rig, podman, version: "", ignoresOwnDns });
     expect((await setup()).answer).toMatchObject({ dns_server_ips: servers });
   });

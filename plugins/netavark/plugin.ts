@@ -19,7 +19,7 @@ import type { AttachRequest, EndpointForm, PodmanSettings, PortRequest } from ".
 import { isLeftOver, leftOverRefusal, markOf } from "../endpoint/network-mark.ts";
 import type { NetworkDirectory, NetworkView } from "../endpoint/ports.ts";
 import type { EndpointService } from "../endpoint/service.ts";
-import { installedPodman, type Podman, readSettings } from "./container-settings.ts";
+import { installedPodman, type Podman, readSettings, withLabels } from "./container-settings.ts";
 import {
   type PodmanContainer,
   type PodmanNetwork,
@@ -171,7 +171,7 @@ export class NetavarkPlugin {
     const { podman = installedPodman } = this.#options;
     const settings = await readSettings(podman, { id, name, aliases: requested.aliases ?? [] });
     if (!settings.labels && Object.keys(requested.options ?? {}).length === 0) return settings;
-    return { ...settings, labels: { ...settings.labels, ...labelsOf(container) } };
+    return withLabels(settings, labelsOf(container));
   }
 
   async #teardown({

@@ -1,8 +1,11 @@
 /** What a fabric of the previous release grants without a token stays until the finish, whose dry run names its users. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { joined } from "../e2e/conditions.ts";
 import type { Background } from "../lab/command.ts";
+import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import { Lab } from "../lab/lab.ts";
@@ -141,4 +144,79 @@ test("without ACLs, the port changes the network and images register services un
   await expect.poll(services, commandPoll).toEqual(["one", "two"]);
   await restartServer("--acl", "allow");
   expect(create("after")).toContain("pools");
+});
+
+test("an image's label admits, a member's label is ignored and a CNI key is tolerated until the finish", async () => {
+  const { h1, engine, heddle, plan, finish, restartServer, restartAgent } = await openFabric();
+  await engine.start();
+  engine.loadImage();
+  heddle("network", "create", "shop", "--pool", "10.50.0.0/16");
+  const policy = join(h1.dataDir, "policy.json");
+  const selects = (app: string) => ({ podSelector: { matchLabels: { app } } });
+  const head = {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "db", namespace: "shop" },
+  };
+  writeFileSync(
+    policy,
+    JSON.stringify({ ...head, spec: { ...selects("db"), ingress: [{ from: [selects("web")] }] } }),
+  );
+  heddle("policy", "apply", policy);
+  heddle("wait");
+  engine.docker(
+    ...createNetwork,
+    "--subnet",
+    "10.50.0.0/16",
+    "-o",
+    "com.docker.network.bridge.name=br-shop",
+    "shop",
+  );
+  const run = (name: string, from: string, network: string, ...options: readonly string[]) =>
+    engine.docker(
+      "run",
+      "-d",
+      "--name",
+      name,
+      "--network",
+      network,
+      "--stop-timeout",
+      "0",
+      ...options,
+      from,
+      "/bin/sleep",
+      "3600",
+    );
+  run("db", image, "shop", "-l", "app=db");
+  run("owner", image, "shop");
+  run("member", image, "container:owner", "-l", "app=db");
+  engine.docker("commit", "-c", "LABEL app=web", "owner", "vendor");
+  run("brought", "vendor", "shop");
+  const reached = () =>
+    ["db", "owner"].filter((name) => {
+      const ip = engine.docker("inspect", "-f", "{{.NetworkSettings.Networks.shop.IPAddress}}", name);
+      return engine.tryDocker("exec", "brought", "/bin/ping", "-c1", "-W1", ip).status === 0;
+    });
+  await restartServer();
+  await restartAgent();
+  h1.run(h1.heddle("cni", "install", "--bin-dir", h1.binDir, "--conf-dir", h1.confDir));
+  const input = JSON.stringify({ cniVersion: "1.1.0", name: "shop", type: "heddle", ipMasq: true });
+  const cniStatus = () =>
+    h1.tryRun([join(h1.binDir, "heddle")], { input, env: { CNI_COMMAND: "STATUS" } }).stdout;
+  expect(cniStatus()).toBe("");
+  await expect
+    .poll(plan, commandPoll)
+    .toMatch(
+      /on h1: the CNI list "shop" [^\n]*"ipMasq".*from-image=true`:\n {2}on h1: brought\n.*:\n {2}on h1: owner$/ms,
+    );
+  await expect.poll(reached, commandPoll).toEqual(["db", "owner"]);
+
+  finish();
+  await expect.poll(reached, commandPoll).toEqual([]);
+  expect(cniStatus()).toContain("ipMasq");
+  // The stored Docker network has an option that a new one may not have.
+  run("adopting", "vendor", "shop", "-l", "heddle.from-image=true");
+  engine.docker("rm", "-f", "brought");
+  engine.docker("rename", "adopting", "brought");
+  await expect.poll(reached, commandPoll).toEqual(["db", "owner"]);
 });

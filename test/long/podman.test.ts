@@ -135,16 +135,17 @@ describe("labels", () => {
     host.sh("iptables -P FORWARD ACCEPT");
   });
 
-  test("the status names a container whose labels its pod lacks", async () => {
-    const create = (options: string) =>
+  test("a policy selects a pod by its labels, and by those of its members", async () => {
+    for (const [ofPod, ofMember] of [
+      ["-l app=db", ""],
+      ["", "-l app=db"],
+    ]) {
       host.sh(`
-        podman pod create --replace --name pair --network shop ${options}
-        podman run -d --name member --pod pair -l app=db ${webServer}`);
-    create("");
-    await expect.poll(problems, poll).toMatchObject([{ fix: "recreate pair with these labels" }]);
-    create("-l app=db");
-    await expect.poll(() => get("web", "pair"), poll).toBe("hello");
-    expect(get("other", "pair")).toBe(refused);
+        podman pod create --replace --name pair --network shop ${ofPod}
+        podman run -d --name member --pod pair ${ofMember} ${webServer}`);
+      await expect.poll(() => get("web", "pair"), poll).toBe("hello");
+      await expect.poll(() => get("other", "pair"), poll).toBe(refused);
+    }
     expect(problems()).toEqual([]);
     host.sh("podman pod rm -f pair");
   });

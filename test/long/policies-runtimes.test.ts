@@ -115,6 +115,44 @@ test("a policy selects Docker containers by their labels, and podman containers 
   });
 });
 
+test("the label of an image admits no container of Docker or podman, unless its user adopts it", async () => {
+  const db = engine.docker("inspect", "-f", "{{.NetworkSettings.Networks.demo.IPAddress}}", "db");
+  engine.docker("commit", "-c", "LABEL app=web", "other", "vendor");
+  podman.podman("commit", "-c", "LABEL app=web", "other", "vendor");
+  for (const [name, ...labels] of [["brought"], ["adopting", "-l", "heddle.from-image=true"]] as const) {
+    const options = ["run", "-d", "--network", "demo", "--name", name, ...labels];
+    engine.docker(...options, "vendor", "/bin/sleep", "999");
+    podman.podman(...options, "--cgroups=disabled", "vendor", "sleep", "999");
+  }
+  const admitted = (name: string) => [fromDocker(name, db), fromPodman(name, db)];
+  await expect.poll(() => admitted("adopting")).toEqual([true, true]);
+  expect(admitted("brought")).toEqual([false, false]);
+  engine.docker("rm", "-f", "brought", "adopting");
+  podman.podman("rm", "-f", "-t", "0", "brought", "adopting");
+});
+
+test("a policy applies to the address that a selected container shares, while that container runs", async () => {
+  const shared = serve("owner");
+  await waitFor("the open port", () => fromDocker("other", shared));
+  engine.docker(
+    "run",
+    "-d",
+    "--network",
+    "container:owner",
+    "--name",
+    "member",
+    "-l",
+    "app=db",
+    image,
+    "/bin/sleep",
+    "999",
+  );
+  await expect.poll(() => [fromDocker("web", shared), fromDocker("other", shared)]).toEqual([true, false]);
+  engine.docker("rm", "-f", "member");
+  await waitFor("the open port", () => fromDocker("other", shared));
+  engine.docker("rm", "-f", "owner");
+});
+
 test("a restricted container reaches itself by its published port, and others do not", async () => {
   serve("published", "--label", "app=alone", "-p", "8080:80");
   await waitFor("the open port", () => fromDocker("other", h1.address, 8080));

@@ -27,7 +27,7 @@ export async function labelledContainers(
   { keys, max }: NonNullable<FlowsQuestion["labels"]>,
 ): Promise<{ readonly containers: LabelledContainer[]; readonly gaps: readonly string[] }> {
   const described = (
-    { network, ips, labels, pod }: PolicyEndpoint,
+    { network, ips, labels, ownLabels, pod }: PolicyEndpoint,
     name: string | undefined,
     sinceMs: (ip: Ip) => number,
     portRange: PortRange,
@@ -42,7 +42,7 @@ export async function labelledContainers(
         addresses: [...ips],
         ...(ips[0] && { startedAtMs: sinceMs(ips[0]) }),
         ...(portRange && { portRange }),
-        ...stableLabels(pod?.labels ?? labels, keys),
+        ...stableLabels(pod?.labels ?? ownLabels ?? labels, keys),
         ...(place ?? { lookups: joined(ips.map((ip) => lookupsOf(ip, sinceMs(ip)))) }),
       },
     ];

@@ -67,7 +67,7 @@ export class LocalEndpoints {
         network: request.network,
         networkLabels: network?.labels,
         ips,
-        labels: this.#labelsOf(endpoint),
+        ...this.#labelsOf(endpoint),
         ...(port && { port }),
       };
       if (phase !== "detaching") return [pod ? { ...listed, pod } : listed];
@@ -87,7 +87,7 @@ export class LocalEndpoints {
       .find((each) => each.phase !== "attaching" && each.addresses.some((address) => address.ip === ip));
     if (!endpoint) return undefined;
     const pod = this.#options.pods.of(endpoint.request);
-    return { network: endpoint.request.network, labels: this.#labelsOf(endpoint), ...(pod && { pod }) };
+    return { network: endpoint.request.network, ...this.#labelsOf(endpoint), ...(pod && { pod }) };
   }
 
   /** The node itself, with each address that its programs send from. */
@@ -116,8 +116,18 @@ export class LocalEndpoints {
     return pod && !hasClusterPolicies ? "unknown" : pod;
   }
 
-  #labelsOf({ request }: Endpoint): PolicyEndpoint["labels"] {
-    if (request.origin.plugin === "docker") return this.#options.labels.of(request.containerId);
-    return request.podman ? request.podman.labels : (request.labels ?? noLabels);
+  /** Until the upgrade is finished, a container has one set of labels, as in the previous release. */
+  #labelsOf({ request }: Endpoint): EndpointLabels {
+    const all = labelsOfEndpoint(request, this.#options.labels);
+    return this.#options.dataplane.view.isRaised ? all : { labels: all.labels };
   }
+}
+
+type EndpointLabels = Pick<PolicyEndpoint, "labels" | "ownLabels" | "memberLabels">;
+
+export function labelsOfEndpoint(request: AttachRequest, known: DockerLabels): EndpointLabels {
+  const { origin, containerId: id, podman, labels = noLabels } = request;
+  const memberLabels = known.membersOf(id);
+  if (origin.plugin === "docker") return { labels: known.of(id), ownLabels: known.ownOf(id), memberLabels };
+  return podman ? { labels: podman.labels, ownLabels: podman.ownLabels, memberLabels } : { labels };
 }

@@ -28,6 +28,7 @@ import {
 import type { AttachRequest, DockerLabels } from "../../../plugins/index.ts";
 import { GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
 import { clusterPoliciesPrefix, networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
+import { levelKey } from "../../../store/index.ts";
 import { awaitMembers } from "./await-members.ts";
 import { type FabricPolicies, readFabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";
@@ -294,10 +295,11 @@ export class NodePolicies {
       (key) => key.startsWith(networkPoliciesPrefix) || key.startsWith(clusterPoliciesPrefix),
     );
     if (hasPolicy) this.#read();
-    // Labels of networks and the node's own record also decide who belongs to a group.
+    // Labels of networks, the fabric's level and the node's own record also decide who belongs to a group.
     const own = nodeKey(this.#options.node);
     this.#listed = undefined;
-    if (hasPolicy || keys.some((key) => key === own || key.startsWith(ipamKeys.networks))) this.#publish();
+    if (hasPolicy || keys.some((key) => key === own || key === levelKey || key.startsWith(ipamKeys.networks)))
+      this.#publish();
     this.#changed();
     if (hasPolicy) this.#knownListeners.notify();
   }

@@ -12,6 +12,7 @@ import type { FabricView } from "../../../daemon/agent/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import {
   groupIdsOf,
+  labelSetsOf,
   type NetworkPolicy,
   type Pod,
   SelectorIndex,
@@ -184,7 +185,8 @@ export function neededGroups({
   const selecting = new Set<NetworkPolicy>();
   for (const endpoint of endpoints) {
     const { network, labels, pod } = endpoint;
-    const asContainer = labels && byScope.get(network)?.candidates(labels);
+    const asContainer =
+      labels && labelSetsOf(endpoint).flatMap((each) => byScope.get(network)?.candidates(each) ?? []);
     const asPod = typeof pod === "object" ? byScope.get(scopeOf(pod))?.candidates(pod.labels) : undefined;
     for (const policy of [...(asContainer ?? []), ...(asPod ?? [])])
       if (!selecting.has(policy) && selects(policy, endpoint)) selecting.add(policy);

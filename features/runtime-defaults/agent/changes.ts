@@ -1,18 +1,43 @@
 /** Lists what the finish of the upgrade changes for the containers of this node. */
-import type { Dataplane } from "../../../daemon/agent/index.ts";
-import { containerName, loadInstalledLists } from "../../../plugins/index.ts";
+import type { ContainerNames, Dataplane } from "../../../daemon/agent/index.ts";
+import { containerName, type DockerLabels, loadInstalledLists } from "../../../plugins/index.ts";
+import { type FurtherLabels, GroupIndex, type NetworkPolicy, selects } from "../../../policy/index.ts";
+import { labelsOfEndpoint } from "../../policy/agent/local-endpoints.ts";
 import type { RuntimeChanges } from "../question.ts";
 
 interface Sources {
   readonly dataplane: Dataplane;
   readonly cni: { readonly tolerated: ReadonlySet<string> };
+  readonly policies: { readonly all: readonly NetworkPolicy[] };
+  readonly docker: { readonly labels: DockerLabels };
+  readonly names: Pick<ContainerNames, "at">;
 }
 
-export async function answerChanges({ dataplane, cni }: Sources): Promise<string> {
+export async function answerChanges({ dataplane, cni, policies, docker, names }: Sources): Promise<string> {
   const { flawsOfLists } = await loadInstalledLists();
-  const requests = dataplane.endpoints.list().map(({ request }) => request);
+  const attached = dataplane.endpoints.list().flatMap((each) => (each.phase === "attached" ? each : []));
+  const containers = attached.map(({ request, addresses: [address] }) => {
+    const { network, podman } = request;
+    const { labels, ownLabels, memberLabels } = labelsOfEndpoint(request, docker.labels);
+    const effect = (further: FurtherLabels) => {
+      const candidate = { network, labels, ...further };
+      const groups = GroupIndex.of(policies.all).groupsOf(candidate, true);
+      return `${groups} ${policies.all.map((policy) => selects(policy, candidate))}`;
+    };
+    return {
+      name: (address && names.at(address.ip)?.name) ?? containerName(request),
+      ownDns: podman?.ownDns !== undefined,
+      // The previous release has not asked podman for the labels of the image.
+      images: effect({ ownLabels: ownLabels ?? (podman && request.labels) }) !== effect({}),
+      members: effect({ memberLabels }) !== effect({}),
+    };
+  });
+  const named = (kind: "ownDns" | "images" | "members") =>
+    containers.flatMap((each) => (each[kind] ? each.name : []));
   return JSON.stringify({
     lists: [...cni.tolerated, ...(await flawsOfLists(dataplane.networks))],
-    ownDns: requests.filter(({ podman }) => podman?.ownDns).map(containerName),
+    ownDns: named("ownDns"),
+    images: named("images"),
+    members: named("members"),
   } satisfies RuntimeChanges);
 }

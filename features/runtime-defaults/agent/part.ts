@@ -1,9 +1,17 @@
 /** The part that tells the dry run of an upgrade which containers and CNI lists of this node the finish will change. */
-import { agentPart, cniPart, dataplanePart } from "../../../daemon/agent/index.ts";
+import { agentPart, cniPart, containerNamesPart, dataplanePart } from "../../../daemon/agent/index.ts";
+import { containersPart } from "../../docker/part.ts";
+import { policyPart } from "../../policy/agent/part.ts";
 
 export const runtimeDefaultsPart = agentPart({
   name: "defaults of runtimes",
-  needs: { dataplane: dataplanePart, cni: cniPart },
+  needs: {
+    dataplane: dataplanePart,
+    cni: cniPart,
+    policies: policyPart,
+    docker: containersPart,
+    names: containerNamesPart,
+  },
   open: (_context, needed) => ({
     answers: { "closing-runtimes": async () => (await import("./changes.ts")).answerChanges(needed) },
   }),

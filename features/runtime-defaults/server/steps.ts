@@ -10,6 +10,10 @@ const sentences: Readonly<Record<keyof RuntimeChanges, string>> = {
   lists: "Refuse new containers of these CNI lists. Correct the lists first:",
   ownDns:
     "Give these containers of podman their `--dns` servers instead of Heddle's names, from their next start. To keep the names, first recreate them without `--dns`:",
+  images:
+    "Stop admitting these containers to policies by labels that they have from their images; for podman, the list may also name others, which change at their next start if at all. To keep their access, first recreate them with the label `heddle.from-image=true`:",
+  members:
+    "Put these pods and containers under the policies that select a container which shares their address. To keep one as it is, first recreate that container without the selected label:",
 };
 
 /** The step of the closed defaults names the nodes that do not answer. */

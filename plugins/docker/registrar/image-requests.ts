@@ -1,5 +1,5 @@
 /**
- * The settings for services that each image brings, by its ID. They are kept on disk, because an engine can lose the image of
+ * The labels and the variables for services that each image brings, by its ID. They are kept on disk, because an engine can lose the image of
  * a container when its tag moves to another one.
  *
  * Cost: one request to the engine per image, and none for a container without such settings.

@@ -59,6 +59,8 @@ export interface RegistrarOptions {
   readonly onNames?: () => void;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
+  /** Called with the running containers whenever they may have changed, while all of them are known. */
+  readonly onRunning?: (containers: readonly ContainerFacts[]) => void;
   /** Awaited before a container with several networks is registered. Its pid is valid on this host. Must not throw. */
   readonly onSeveralNetworks?: (facts: ContainerFacts) => Promise<void>;
   /** Called when a container joins a network, and without an ID when the engine is reached. */
@@ -285,6 +287,7 @@ export class Registrar {
         log("info", "connected to the Docker Engine", { engine: this.#engineId, containers: ids.length });
       this.#connected = true;
       this.#problem = undefined;
+      this.#options.onRunning?.(this.containers());
       established();
       this.#options.onChange?.("networks");
     } catch (error) {
@@ -380,6 +383,7 @@ export class Registrar {
           effect satisfies never;
       }
     }
+    if (this.#connected) this.#options.onRunning?.(this.containers());
     this.#report();
   }
 

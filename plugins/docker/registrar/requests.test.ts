@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryStore } from "../../../store/index.ts";
 import { ImageRequests } from "./image-requests.ts";
-import { asRequested, ignoredRequests, requestDigests } from "./requests.ts";
+import { asRequested, ignoredRequests, ownLabelsOf, requestDigests } from "./requests.ts";
 
 const image = {
   labels: { "heddle.service": "api", "Traefik.enable": "true", SERVICE_TAGS: "a", app: "vendor" },
@@ -36,6 +36,16 @@ test("the user can adopt the settings of an image, and the image cannot do that 
   expect(asRequested(started(adoption), true)).toEqual(started(adoption));
   const adopting = { ...image, labels: { ...image.labels, ...adoption } };
   expect(asRequested(started({}, {}, adopting), true).labels).toEqual({ app: "vendor" });
+});
+
+test("ownLabelsOf() drops the labels of the image, unless the user adopts them or Compose sets them again", () => {
+  expect(ownLabelsOf(started({ tier: "a" }))).toEqual({ tier: "a" });
+  expect(ownLabelsOf(started({ "heddle.from-image": "true" }))).toMatchObject(image.labels);
+  const service = { "com.docker.compose.service": "web" };
+  const ofStart = { "com.docker.compose.config-hash": "1" };
+  const built = (more: object) => ({ ...image, labels: { ...image.labels, ...service, ...more } });
+  expect(ownLabelsOf(started(ofStart, {}, built({})))).toEqual({ ...ofStart, ...service });
+  expect(ownLabelsOf(started({}, {}, built({ ...ofStart, "heddle.from-image": "true" })))).toEqual({});
 });
 
 test("ignoredRequests() names only the containers whose services differ", () => {

@@ -1,5 +1,5 @@
 /**
- * Decides which labels and variables of a container may ask for a service. Pure.
+ * Decides which labels and variables of a container may ask for a service, and which labels make it a peer of policies. Pure.
  *
  * Always holds: only the user who starts a container registers a service, and the author of its image never does. An engine
  * shows both parties' settings as one list, so a setting counts as the image's if the image has it with the same value.
@@ -33,11 +33,11 @@ function digestOf(kind: keyof Settings, name: string, value: string): string {
   return hash("sha256", JSON.stringify([kind, name, value]), "base64").slice(0, 16);
 }
 
-/** Returns a digest of each setting that concerns services. */
+/** Returns a digest of each label, and of each variable that concerns services. */
 export function requestDigests(settings: Settings): readonly string[] {
   return kinds.flatMap((kind) =>
     Object.entries(settings[kind]).flatMap(([name, value]) =>
-      requestNames[kind].test(name) ? digestOf(kind, name, value) : [],
+      kind === "labels" || requestNames[kind].test(name) ? digestOf(kind, name, value) : [],
     ),
   );
 }
@@ -66,6 +66,25 @@ export function asRequested<Facts extends Container>(facts: Facts, readsVariable
   const kept = (kind: keyof Settings) =>
     Object.fromEntries(Object.entries(facts[kind]).filter(([name, value]) => counts(kind, name, value)));
   return { ...facts, labels: kept("labels"), environment: kept("environment") };
+}
+
+/** Compose gives these to the images that it builds, and again to each container. */
+const composeBuilt = /^com\.docker\.compose\.(project|service|version)$/;
+/** Compose and podman-compose give these only to containers. */
+const composeStarted = ["com.docker.compose.config-hash", "com.docker.compose.container-number"];
+
+/** Returns the labels that the user who started the container has set or adopted. */
+export function ownLabelsOf({
+  labels,
+  fromImage = [],
+}: Pick<Container, "labels" | "fromImage">): Settings["labels"] {
+  const all = Object.entries(labels);
+  const own = Object.fromEntries(
+    all.filter(([name, value]) => !fromImage.includes(digestOf("labels", name, value))),
+  );
+  if (own[fromImageLabel] === "true") return { ...labels };
+  const isOfCompose = composeStarted.some((name) => name in own);
+  return { ...own, ...Object.fromEntries(all.filter(([name]) => isOfCompose && composeBuilt.test(name))) };
 }
 
 /** The names of the containers whose services lack a setting, by the cause. */

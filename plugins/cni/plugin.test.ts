@@ -222,7 +222,7 @@ describe("ADD", () => {
       generation: Number.MAX_SAFE_INTEGER,
     };
     const startAgent = (web: typeof view | undefined) => {
-      const networks = { network: (name: string) => (name === "web" ? web : view) };
+      const networks = { network: (name: string) => (name === "web" ? web : rig.networks.network(name)) };
       plugin = new CniPlugin({ ...rig, networks, clock: systemClock, tolerates: () => true });
     };
     startAgent(ofTenant);

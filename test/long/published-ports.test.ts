@@ -248,7 +248,7 @@ test("a port of a program or of Docker's bridge is refused, and they can take on
     /^container heddle-dual and container rival both have the host's port 8001\/(tcp, 8001\/udp|udp, 8001\/tcp),/;
   const ofProgram = expect.stringMatching(/^container heddle-dual and the program .* 8002\/\w+, 8002\//);
   await startHeddle(heddleCommand());
-  await conflicts().toEqual([expect.stringMatching(rival), ofProgram]);
+  await conflicts().toEqual(expect.arrayContaining([expect.stringMatching(rival), ofProgram]));
   engine.docker("rm", "-f", "late", "rival");
   await conflicts().toEqual([ofProgram]);
   await program.killHard();

@@ -89,15 +89,17 @@ export const ownedKinds = [
       "docker-names/",
       "endpoint/",
       "endpoint-labels/",
+      "endpoint-members/",
       "endpoint-pods/",
       "leases/",
     ],
   },
   {
-    what: "a network of Docker or podman, with its stopped containers",
+    what: "a network of Docker or podman, or a CNI list, with its stopped containers",
     owner: "the owner of the network that it was made for",
     seenBy: "the operator",
     atEnd: "It stays while it has containers. They cannot start in another owner's network of the same name.",
+    keys: ["cni-marks/"],
   },
   {
     what: "a published port of a node",

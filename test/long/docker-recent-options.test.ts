@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
+import { image } from "../lab/engine.ts";
 import { componentsOf } from "../lab/local-api.ts";
 
 const lab = new DockerFabric(2, ["--dns=169.254.1.1", "--dns-search=.", "--live-restore"], compiledDocker);
@@ -32,6 +33,31 @@ test("a subnet at the unspecified address is any block of that size", () => {
 test("an interface gets the name that its container asks for", () => {
   lab.run(h1, "name=any,driver-opt=com.docker.network.endpoint.ifname=front", "named");
   expect(engine.docker("exec", "named", "/bin/ip", "route")).toMatch(/^default .* dev front/m);
+});
+
+test("a held port follows the gateway of its container to a bridge and back", () => {
+  const isHeld = () => h1.run(["ss", "-Huap", "sport = :8120"]).includes("heddle");
+  engine.docker("network", "create", "--ipv6", "--subnet", "fd61::/64", "above");
+  engine.docker(
+    "run",
+    "-d",
+    "--name",
+    "held",
+    "--network",
+    "any",
+    "-p",
+    "8120:80/udp",
+    image,
+    "sleep",
+    "999",
+  );
+  expect(isHeld()).toBe(true);
+  engine.docker("network", "connect", "above", "held");
+  expect(isHeld()).toBe(false);
+  engine.docker("network", "disconnect", "above", "held");
+  expect(isHeld()).toBe(true);
+  engine.docker("rm", "-f", "held");
+  engine.docker("network", "rm", "above");
 });
 
 test("the status reports a network without IPv4, and its fix gives the names of other hosts", async () => {

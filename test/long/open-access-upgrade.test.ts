@@ -195,7 +195,7 @@ test("an image's label admits, a member's label is ignored and a CNI key is tole
   const reached = () =>
     ["db", "owner"].filter((name) => {
       const ip = engine.docker("inspect", "-f", "{{.NetworkSettings.Networks.shop.IPAddress}}", name);
-      return engine.tryDocker("exec", "brought", "/bin/ping", "-c1", "-W1", ip).status === 0;
+      return engine.tryDocker("exec", "brought", "/bin/busybox", "ping", "-c1", "-W2", ip).status === 0;
     });
   await restartServer();
   await restartAgent();

@@ -24,6 +24,7 @@ import { systemReason } from "../base/files/index.ts";
 import { unpackFile } from "./backup-input.ts";
 import { type BackupPath, isSameFile, resolveBackupPath } from "./backup-path.ts";
 import { unwritable, writeBeside } from "./partial-file.ts";
+import { keepPrivate } from "./print.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 /** Passes a new archive to `take`. */
@@ -112,6 +113,7 @@ async function writeThrough(target: BackupPath & { readonly stats: Stats }, name
         ? target.descriptor
         : openSync(target.path, constants.O_WRONLY | constants.O_NOCTTY);
     assertNoTerminal(fd, name);
+    keepPrivate(fd);
     for await (const part of archive) await writeAll(fd, part);
     if (stats.isBlockDevice()) await writeAll(fd, padding);
     if (stats.isFile() || stats.isBlockDevice()) fsyncSync(fd);

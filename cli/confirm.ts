@@ -51,6 +51,22 @@ export async function confirm(flags: ConfirmFlags, preview: Preview): Promise<bo
   throw new FabricError("CLI_NOT_CONFIRMED", `${action}: nothing was changed, because ${cause}`, { fix });
 }
 
+/** Confirms an update whose lists replace the previous ones. `lists` has both versions by the name of a member's kind. */
+export function confirmLists(
+  flags: ConfirmFlags,
+  action: string,
+  lists: Readonly<Record<string, readonly [before: readonly string[], after: readonly string[] | undefined]>>,
+): Promise<boolean> {
+  const lost = Object.entries(lists).flatMap(([kind, [before, after = before]]) =>
+    before.filter((name) => !after.includes(name)).map((name) => `${kind} ${name}`),
+  );
+  const needsYes = lost.length > 0;
+  const text = needsYes
+    ? listing("Each given list replaces the previous one, so this removes:", lost)
+    : "This removes nothing.";
+  return confirm(flags, { action, text, facts: { removed: lost }, needsYes });
+}
+
 /** Returns a title with one indented line per name. */
 export function listing(title: string, names: readonly string[]): string {
   const more =

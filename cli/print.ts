@@ -1,5 +1,6 @@
 /** Prints results to standard output: JSON if requested, otherwise text without control sequences. */
 
+import { fchmodSync, fstatSync } from "node:fs";
 import { printableJson, printableLines } from "../base/files/index.ts";
 import type { InstallAction } from "../plugins/index.ts";
 
@@ -31,4 +32,15 @@ export function printActions(
     ({ kind, path, change }) => `${kind.padEnd(7)}${path}${change ? `  ${change}` : ""}`,
   );
   print(options, actions, () => lines.join("\n") || "nothing to do");
+}
+
+/** Call it before a secret is written: the shell creates the file of `>` readable by all users. */
+export function keepPrivate(fd = 1): void {
+  try {
+    if (fstatSync(fd).isFile()) fchmodSync(fd, 0o600);
+  } catch {
+    process.stderr.write(
+      "heddle: the output has secrets, and its file has another owner; run `chmod 600` on it\n",
+    );
+  }
 }

@@ -54,7 +54,7 @@ export {
 } from "./pod.ts";
 export { defaultPolicyNetwork, inAuditMode, plainPolicy, policyOf } from "./policy-of.ts";
 export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
-export { auditWarnings, policyWarnings } from "./policy-warnings.ts";
+export { assertEffective, auditWarnings, policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 export {
   closedRead,
@@ -67,6 +67,7 @@ export {
   storedPolicy,
   withoutSubstitute,
 } from "./stored-policy.ts";
+export { whyValueIsNeeded } from "./written-values.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { KubernetesPolicy } from "./kubernetes-form.ts";
-import { policyWarnings } from "./policy-warnings.ts";
+import { assertEffective, policyWarnings } from "./policy-warnings.ts";
 
 type Spec = KubernetesPolicy["spec"];
 type Selector = NonNullable<Spec["podSelector"]>;
@@ -118,5 +118,29 @@ describe("policyWarnings()", () => {
           podSelector: { matchLabels: { "com.docker.compose.service": "web_1" } },
         }),
       ).toEqual([]);
+  });
+});
+
+describe("assertEffective()", () => {
+  const check = (spec: Spec) => () =>
+    assertEffective({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: "p" },
+      spec,
+    });
+
+  test.each<[string, Spec]>([
+    ["add Ingress", { policyTypes: ["Egress"], ingress: [{}] }],
+    ["Exists", { podSelector: { matchLabels: { app: "*" } } }],
+    ["exclude each other", { podSelector: { matchLabels: { app: "web" }, ...allBut("app", "web") } }],
+    ["fill in the template", { ingress: [{ from: [{ podSelector: allBut("app", "$APP") }] }] }],
+  ])("refuses a policy that leaves a container open, and says %s", (text, spec) => {
+    expect(check(spec)).toThrow(text);
+  });
+
+  test("accepts a value that only Docker allows, and a rule that allows too little", () => {
+    expect(check({ podSelector: { matchLabels: { image: "nginx:1" } } })).not.toThrow();
+    expect(check({ ingress: [{ from: [{ podSelector: { matchLabels: { app: "$APP" } } }] }] })).not.toThrow();
   });
 });

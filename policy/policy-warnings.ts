@@ -1,7 +1,9 @@
 /**
- * Finds the parts of a valid policy that cannot mean what they say. They are warnings and no errors: a network may get its
- * label later, and Docker's labels may contain any text.
+ * Finds the parts of a valid policy that cannot mean what they say. Commands refuse those that leave a container open. The
+ * others are warnings: a network may get its label later, and Docker's labels may contain any text. Stored policies and
+ * those of Kubernetes get only warnings.
  */
+import { FabricError } from "../base/errors/index.ts";
 import { type Isolation, reaches } from "../base/reach/index.ts";
 import { dnsAnnotation } from "./annotations.ts";
 import { type LabelRequirement, type LabelSelector, matchesLabels } from "./label-selector.ts";
@@ -26,37 +28,66 @@ interface KnownNetwork extends LabelledNetwork {
   readonly policy: Isolation;
 }
 
+const checkSpelling = "check its spelling";
+
 /** Returns one sentence per finding, each with the policy's name, the place and the fix. */
 export function policyWarnings(written: ListedPolicy, networks: readonly KnownNetwork[]): readonly string[] {
   const policy = policyOf(written);
-  const at = (place: string, warnings: readonly string[]) =>
-    warnings.map((warning) => `policy ${policy.network}/${policy.name}, ${place}: ${warning}`);
-  const problem = written.origin?.problem;
+  const { problem, ignored } = written.origin ?? {};
   if (problem !== undefined)
     return [
       `policy ${policy.network}/${policy.name} is unreadable (${problem}), so it allows nothing; correct it with kubectl`,
     ];
-  const found = at("spec.podSelector", containerWarnings(policy.endpoints));
-  found.push(...at("annotations", annotationWarnings(written, policy)));
-  const rules = { ingress: written.spec.ingress, egress: egressRulesOf(written) };
-  for (const [direction, type] of [
-    ["ingress", "Ingress"],
-    ["egress", "Egress"],
-  ] as const) {
-    if (!policy[direction] && rules[direction]?.length)
-      found.push(...at(`spec.${direction}`, [`the rules have no effect; add ${type} to policyTypes`]));
-    for (const [i, rule] of (policy[direction] ?? []).entries()) {
-      const ofPeers = rule.peers.flatMap((peer) => peerWarnings(policy, peer, networks));
+  const found = [
+    ...at(policy, "spec.podSelector", containerWarnings(policy.endpoints)),
+    ...at(policy, "annotations", ignored === undefined ? [] : [`no effect of ${ignored}`]),
+    ...idleRestrictions(written, policy),
+  ];
+  for (const direction of ["ingress", "egress"] as const)
+    for (const [i, rule] of (policy[direction] ?? []).entries())
       found.push(
-        ...at(`${direction} rule ${i + 1}`, [
-          ...ofPeers,
+        ...at(policy, `${direction} rule ${i + 1}`, [
+          ...rule.peers.flatMap((peer) => peerWarnings(policy, peer, networks)),
           ...portWarnings(policy, direction, rule),
           ...(direction === "egress" ? resolverWarnings(policy, rule) : []),
         ]),
       );
-    }
-  }
   return [...new Set(found)];
+}
+
+/** Refuses a policy that would not restrict what its author has written down. @throws POLICY_INVALID */
+export function assertEffective(written: ListedPolicy): void {
+  const policy = policyOf(written);
+  const peers = [...(policy.ingress ?? []), ...(policy.egress ?? [])].flatMap((rule) => rule.peers);
+  const excluded = peers
+    .flatMap((peer) => ("endpoints" in peer ? peer.endpoints : []))
+    .filter(({ operator }) => operator === "NotIn");
+  const [mistake] = [
+    ...at(policy, "spec.podSelector", selectorMistakes(policy.endpoints)),
+    ...at(policy, "a rule with NotIn", selectorMistakes(excluded)),
+    ...idleRestrictions(written, policy),
+  ];
+  if (mistake) throw new FabricError("POLICY_INVALID", `apply ${mistake}`);
+}
+
+function at({ network, name }: NetworkPolicy, place: string, warnings: readonly string[]): string[] {
+  return warnings.map((warning) => `policy ${network}/${name}, ${place}: ${warning}`);
+}
+
+/** Finds what is written for a direction that `policyTypes` leaves open. */
+function idleRestrictions(written: ListedPolicy, policy: NetworkPolicy): string[] {
+  const idle = (place: string, what: string, type: string) =>
+    at(policy, place, [`${what} no effect; add ${type} to policyTypes`]);
+  const limitsDns = written.metadata.annotations?.[dnsAnnotation];
+  return [
+    ...(!policy.egress && limitsDns ? idle("annotations", `${dnsAnnotation} has`, "Egress") : []),
+    ...(!policy.ingress && written.spec.ingress?.length
+      ? idle("spec.ingress", "the rules have", "Ingress")
+      : []),
+    ...(!policy.egress && egressRulesOf(written).length
+      ? idle("spec.egress", "the rules have", "Egress")
+      : []),
+  ];
 }
 
 /**
@@ -76,15 +107,6 @@ export function auditWarnings(policy: NetworkPolicy, all: readonly NetworkPolicy
       ? `policy ${policy.network}/${policy.name} reports no ${direction}, because ${enforced.name} already restricts it; enforcing it can only allow more connections`
       : [];
   });
-}
-
-function annotationWarnings({ metadata, origin }: ListedPolicy, { egress }: NetworkPolicy): string[] {
-  return [
-    ...(origin?.ignored === undefined ? [] : [`no effect of ${origin.ignored}`]),
-    ...(metadata.annotations?.[dnsAnnotation] && !egress
-      ? [`${dnsAnnotation} has no effect; add Egress to policyTypes`]
-      : []),
-  ];
 }
 
 /** Only the agent limits queries, and a container reaches it without a rule. */
@@ -147,7 +169,7 @@ function isolationWarnings(own: string, networks: readonly KnownNetwork[]): stri
 /** The store has no labels of containers, so only the selector itself can be judged. */
 function containerWarnings(selector: LabelSelector): string[] {
   return [...Map.groupBy(selector, ({ key }) => key)].flatMap(([key, requirements]) => {
-    if (!isLabelKey(key)) return [`Kubernetes refuses the label name ${quote(key)}; check its spelling`];
+    if (!isLabelKey(key)) return [`Kubernetes refuses the label name ${quote(key)}; ${checkSpelling}`];
     const odd = requirements.flatMap(({ values }) => values).find((value) => !isLabelValue(value));
     if (odd !== undefined)
       return [`label ${quote(key)} is compared with the literal text ${quote(odd)}; ${fixOfValue(odd)}`];
@@ -157,11 +179,16 @@ function containerWarnings(selector: LabelSelector): string[] {
   });
 }
 
+/** Leaves out a label that Kubernetes would refuse, but that a container may really have. */
+function selectorMistakes(selector: LabelSelector): string[] {
+  return containerWarnings(selector).filter((warning) => !warning.endsWith(checkSpelling));
+}
+
 function fixOfValue(value: string): string {
   if (/\$[{(A-Z]|\{\{/.test(value)) return "fill in the template";
   if (value.includes("*")) return "use the operator Exists to match any value";
   if (value.includes(",")) return "use the operator In to match one of several values";
-  return "check its spelling";
+  return checkSpelling;
 }
 
 /** Whether requirements for one label hold for no value and not for its absence. */

@@ -305,3 +305,13 @@ describe("decide", () => {
     expect(ask({ ...far, groups: new Set() }, db, "ingress").kind).toBe("refused");
   });
 });
+
+test.each([
+  ["from", "  ingress:\n  - from:\n    # - podSelector: {}\n", 7],
+  ["port", "  egress:\n  - ports:\n    - port:\n", 8],
+  ["matchLabels", "  ingress:\n  - from:\n    - podSelector:\n        matchLabels:\n", 9],
+])("a file to apply needs a value for %s in a rule", (field, rules, line) => {
+  const files = [{ name: "p.yaml", text: `${head}spec:\n${rules}` }];
+  expect(() => readPolicies(files, undefined, "apply")).toThrow(`line ${line}: ${field} has no value`);
+  expect(readPolicies(files).policies).toHaveLength(1);
+});

@@ -11,7 +11,7 @@ import { type KubernetesPolicy, policyBytesMax } from "./kubernetes-form.ts";
 import { type ManifestObject, manifestObjects, mayHoldPolicy, type Path } from "./manifest-objects.ts";
 import { plainPolicy } from "./policy-of.ts";
 import { listedPolicyShape } from "./stored-policy.ts";
-import { withoutNulls } from "./written-values.ts";
+import { whyValueIsNeeded, withoutNulls } from "./written-values.ts";
 
 export interface ManifestFile {
   readonly name: string;
@@ -25,9 +25,12 @@ export interface ReadPolicies {
   readonly skipped: readonly string[];
 }
 
-/** `network` is that of policies without a namespace. @throws POLICY_INVALID with `path` and the line */
-export function readPolicies(files: readonly ManifestFile[], network?: string): ReadPolicies {
-  const reader = new ManifestReader(network);
+/**
+ * `network` is that of policies without a namespace. Only a file to `apply` needs a value in each field that limits a rule,
+ * so that a file of an earlier release can still remove its policies. @throws POLICY_INVALID with `path` and the line
+ */
+export function readPolicies(files: readonly ManifestFile[], network?: string, use?: "apply"): ReadPolicies {
+  const reader = new ManifestReader(network, use === "apply");
   for (const file of files) reader.read(file);
   const { policies, skipped } = reader;
   if (policies.length > 0) return { policies, skipped };
@@ -41,12 +44,14 @@ export function readPolicies(files: readonly ManifestFile[], network?: string): 
 class ManifestReader {
   readonly policies: KubernetesPolicy[] = [];
   readonly #network: string | undefined;
+  readonly #needsValues: boolean;
   /** File and line, by network and name. */
   readonly #places = new Map<string, string>();
   readonly #otherKinds = new Map<string, number>();
 
-  constructor(network: string | undefined) {
+  constructor(network: string | undefined, needsValues: boolean) {
     this.#network = network;
+    this.#needsValues = needsValues;
   }
 
   get skipped(): readonly string[] {
@@ -64,7 +69,7 @@ class ManifestReader {
       if (value === null) continue;
       const { lineOf } = document;
       const objects = [...manifestObjects(value)];
-      document.value(rolesIn(objects));
+      const written = document.value(rolesIn(objects));
       for (const object of objects) {
         if (object.role === "other") {
           this.#otherKinds.set(object.kind, (this.#otherKinds.get(object.kind) ?? 0) + 1);
@@ -76,6 +81,11 @@ class ManifestReader {
           if (issue) {
             const [where, why] = explainIssue(issue);
             throw fail(lineOf([...object.path, ...where]), why);
+          }
+          const policy = object.path.reduce((parent, key) => Reflect.get(Object(parent), key), written);
+          for (const path of this.#needsValues ? emptyFields(policy) : []) {
+            const why = whyValueIsNeeded(path);
+            if (why) throw fail(lineOf([...object.path, ...path]), why);
           }
           if (data) this.#add(plainPolicy(data, this.#network), file, lineOf(object.path));
         }
@@ -96,6 +106,13 @@ class ManifestReader {
     this.#places.set(key, `${file.name}, line ${line}`);
     this.policies.push(policy);
   }
+}
+
+function* emptyFields(value: unknown, path: Path = []): Generator<Path> {
+  if (value === null) yield path;
+  else if (typeof value === "object")
+    for (const [key, member] of Array.isArray(value) ? value.entries() : Object.entries(value))
+      yield* emptyFields(member, [...path, key]);
 }
 
 /** The parts of a policy that Heddle reads must mean what they say. The rest of a manifest belongs to other programs. */

@@ -18,6 +18,24 @@ export function withoutNulls(value: unknown): unknown {
   );
 }
 
+/** The fields of a rule whose absence admits more. */
+const narrowingFields: ReadonlySet<unknown> = new Set([
+  ...["from", "to", "ports", "port"],
+  ...["podSelector", "matchLabels", "matchExpressions"],
+]);
+
+/**
+ * Returns why a policy file may not leave the field at this path of a policy without a value, as happens when its only
+ * entry is commented out. Returns undefined for all other fields.
+ */
+export function whyValueIsNeeded(path: readonly (string | number)[]): string | undefined {
+  const field = path.at(-1);
+  const isInRule = path[0] === "spec" && (path[1] === "ingress" || path[1] === "egress");
+  return isInRule && narrowingFields.has(field)
+    ? `${field} has no value, so the rule would not be limited by it; give it one, or remove the field or the rule`
+    : undefined;
+}
+
 /** The block of an address with its prefix length, whose other bits count for nothing, as in Kubernetes. */
 export function blockOf(value: string): Cidr | undefined {
   try {

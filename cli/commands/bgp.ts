@@ -4,6 +4,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { printable, readValue } from "../../base/files/index.ts";
 import type { BgpPeerChange, BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
 import type { BgpPeerShape, PathsDetails, WithdrawnPrefixes } from "../../features/index.ts";
+import { type ConfirmFlags, confirmLists } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -25,7 +26,7 @@ interface AddOptions extends PeerOptions {
   readonly mesh?: boolean;
 }
 
-interface UpdateOptions extends PeerOptions {
+interface UpdateOptions extends PeerOptions, ConfirmFlags {
   readonly allNodes?: boolean;
   /** False with `--no-password`. */
   readonly password?: boolean;
@@ -68,7 +69,12 @@ export async function updatePeer(name: string, options: UpdateOptions): Promise<
   };
   if (Object.keys(change).length === 0) throw usage("nothing would change; give an option, such as --node");
   const path = `${peers}/${encodeURIComponent(name)}`;
-  const updated = await connect(options).json<BgpPeerShape>("PUT", path, change);
+  const client = connect(options);
+  const listed = await client.json<readonly BgpPeerShape[]>("GET", peers);
+  const { nodes = [], zones = [] } = listed.find((peer) => peer.name === name) ?? {};
+  const lists = { node: [nodes, options.node], zone: [zones, options.zone] } as const;
+  if (!(await confirmLists(options, `update BGP peer ${name}`, lists))) return;
+  const updated = await client.json<BgpPeerShape>("PUT", path, change);
   print(options, updated, () => `updated BGP peer ${name}; see \`heddle bgp status\` on a node`);
 }
 

@@ -1,6 +1,7 @@
 /** `heddle plan`, `heddle apply` and `heddle set ls | rm`. */
 import { writeFileSync } from "node:fs";
 import { FabricError, isErrorCode } from "../../base/errors/index.ts";
+import { printableLines } from "../../base/files/index.ts";
 import { nameInTenant } from "../../base/tenancy/index.ts";
 import { ago, count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
@@ -12,8 +13,7 @@ import {
   type SetRequest,
   type SetSummary,
 } from "../../features/index.ts";
-import type { NetworkRecord } from "../../ipam/index.ts";
-import { type ListedPolicy, plainPolicy } from "../../policy/index.ts";
+import { assertEffective, type ListedPolicy, plainPolicy } from "../../policy/index.ts";
 import { cleanName, dnsNameWarning } from "../../registry/index.ts";
 import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
@@ -22,10 +22,10 @@ import { planText } from "../declaration/plan-text.ts";
 import { readDeclaration } from "../declaration/read-declaration.ts";
 import { invocation } from "../invocation.ts";
 import type { RemoteOptions } from "../options.ts";
-import { print } from "../print.ts";
+import { keepPrivate, print } from "../print.ts";
 import { table } from "../table.ts";
 import { tenantOfToken } from "../token-tenant.ts";
-import { applyWarnings, policiesPath, warn } from "./policy.ts";
+import { applyWarnings, endedEnforcement, policiesPath, warn } from "./policy.ts";
 
 /** An apply may wait for another one, and then writes its members one by one. */
 const applyTimeoutMs = 600_000;
@@ -70,12 +70,12 @@ export async function apply(path: string, options: ApplyOptions): Promise<void> 
       "CLI_USAGE",
       "read --plan: an ID has 12 hexadecimal digits; copy it from `heddle plan`",
     );
-  const { send, locate } = await prepare(path, options);
+  const { send, locate, risks } = await prepare(path, options);
   if (options.dryRun) return showPlan(await send("plan"), options, "", locate);
   const isConfirmed = options.yes || options.plan !== undefined;
   const id = isConfirmed
     ? options.plan
-    : await confirmedPlan(`apply ${path}`, await send("preview"), options, locate);
+    : await confirmedPlan(`apply ${path}`, await send("preview"), options, locate, risks);
   const found = await send("apply", id);
   print(options, found, () => planText(found, "done"));
   for (const { kind, action, name } of found.steps)
@@ -139,18 +139,25 @@ function failUnconfirmed({ unconfirmed = [] }: SetPlan): void {
 }
 
 /**
- * Asks if the plan removes a member or creates it again. Returns the plan's ID in that case, so that the apply does only what
- * the user has seen. @throws CLI_NOT_CONFIRMED, the plan's first refusal
+ * Asks if the plan removes a member, creates it again, or has `risks`. Returns the plan's ID in that case, so that the apply
+ * does only what the user has seen. @throws CLI_NOT_CONFIRMED, the plan's first refusal
  */
 async function confirmedPlan(
   action: string,
   found: SetPlan,
   flags: ConfirmFlags,
   locate?: Locate,
+  risks: readonly string[] = [],
 ): Promise<string | undefined> {
-  if (!found.steps.some((step) => step.action === "remove" || step.action === "replace")) return undefined;
+  const removes = found.steps.some((step) => step.action === "remove" || step.action === "replace");
+  if (!removes && risks.length === 0) return undefined;
   assertNoRefusal(found, locate);
-  await confirm(flags, { action, text: planText(found, "planned"), facts: found, needsYes: true });
+  await confirm(flags, {
+    action,
+    text: [planText(found, "planned"), ...risks].join("\n"),
+    facts: found,
+    needsYes: true,
+  });
   return found.id;
 }
 
@@ -161,6 +168,14 @@ async function prepare(path: string, options: ApplyOptions) {
   const client = connect(options);
   const existing = await client.networks();
   const listed = declaration.policies ? await client.json<readonly ListedPolicy[]>("GET", policiesPath) : [];
+  const tenant = declaration.policies && (await tenantOfToken(client));
+  const policies = declaration.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
+  for (const policy of policies) assertEffective(policy);
+  const declared = declaration.networks?.map((await loadDeclarations()).declaredNetwork) ?? [];
+  const poolsOf = (of: typeof existing) => new Set(of.flatMap(({ pools }) => pools.map(({ cidr }) => cidr)));
+  const added = [...poolsOf(declared).difference(poolsOf(existing))];
+  const ended = endedEnforcement(policies, listed);
+  const risks = [...(options.http === undefined ? poolWarnings(added) : []), ...(ended ? [ended] : [])];
   const send = async (step: "plan" | "preview" | "apply", id?: string) => {
     const request = {
       declaration,
@@ -180,34 +195,19 @@ async function prepare(path: string, options: ApplyOptions) {
     const kept = listed.filter(
       ({ origin, metadata }) => origin || !removed.has(`${metadata.namespace}/${metadata.name}`),
     );
-    const tenant = declaration.policies && (await tenantOfToken(client));
-    const policies = declaration.policies?.map((policy) => plainPolicy(policy, tenant)) ?? [];
-    const tense = step === "plan" ? "planned" : "done";
-    warn(await warningsOf({ ...declaration, policies }, existing, kept, tense, options.http === undefined));
+    const networks = [
+      ...declared,
+      ...existing.filter(({ name }) => !declared.some((each) => each.name === name)),
+    ];
+    const nameless = declaration.services?.flatMap(({ name }) => dnsNameWarning(cleanName(name)) ?? []);
+    warn([...new Set(nameless), ...applyWarnings(policies, kept, networks)]);
+    if (step === "plan")
+      for (const risk of risks)
+        process.stderr.write(`${printableLines(risk)}
+`);
     return found;
   };
-  return { send, locate };
-}
-
-/** Those of `heddle service register`, `heddle network create` and `heddle policy apply`. */
-async function warningsOf(
-  { networks = [], policies = [], services = [] }: Declaration,
-  existing: readonly NetworkRecord[],
-  listed: readonly ListedPolicy[],
-  tense: "planned" | "done",
-  isLocal: boolean,
-): Promise<readonly string[]> {
-  const declared = networks.map((await loadDeclarations()).declaredNetwork);
-  const all = [...declared, ...existing.filter(({ name }) => !declared.some((each) => each.name === name))];
-  const poolsOf = (of: typeof existing) => of.flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
-  const known = new Set(poolsOf(existing));
-  const added = poolsOf(declared).filter((cidr) => !known.has(cidr));
-  const nameless = services.flatMap(({ name }) => dnsNameWarning(cleanName(name)) ?? []);
-  return [
-    ...new Set(nameless),
-    ...(isLocal ? poolWarnings(added) : []),
-    ...applyWarnings(policies, listed, all, tense),
-  ];
+  return { send, locate, risks };
 }
 
 /** Prints the whole plan. @throws its first refusal */
@@ -235,9 +235,11 @@ async function importFabric(path: string | undefined, options: PlanOptions): Pro
   const route = `declaration/${encodeURIComponent(set)}?prefix=${encodeURIComponent(prefix)}`;
   const { declaration, leftOut } = await ask<ImportedSet>(options, "GET", route);
   const text = declarationText(declaration, path ?? (options.json ? ".json" : ""));
-  if (path === undefined || path === "-") process.stdout.write(text);
-  else {
-    // Keys may hold secrets that no set has marked.
+  // Keys may hold secrets that no set has marked.
+  if (path === undefined || path === "-") {
+    keepPrivate();
+    process.stdout.write(text);
+  } else {
     writeFileSync(path, text, { flag: "wx", mode: 0o600 });
     print(
       options,

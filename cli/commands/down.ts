@@ -20,20 +20,21 @@ import {
   runningProcesses,
 } from "../../daemon/index.ts";
 import { assertJournalFound, isRedirected, loadConsulHost, planPurge, purge } from "../../features/index.ts";
-import { checkCapabilities } from "../../kernel/index.ts";
+import { checkCapabilities, openKernel } from "../../kernel/index.ts";
+import { endpointOfAlias, hostInterfaceName } from "../../overlay/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connectAgent } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { packagedRunDir, startingUnits, stopUnit, unitOf } from "../service-manager.ts";
 import { undoEngineDns } from "./docker.ts";
 
-interface DownFlags extends ProcessFlags {
+interface DownFlags extends ProcessFlags, ConfirmFlags {
   readonly config?: string;
   readonly purge?: boolean;
   readonly keepEtcdData?: boolean;
   readonly deleteEtcdData?: boolean;
   readonly force?: boolean;
-  readonly dryRun?: boolean;
 }
 
 const stopTimeoutMs = 15_000;
@@ -48,6 +49,7 @@ export async function down(flags: DownFlags): Promise<void> {
     flags.purge && existsSync(memberDirectory(flags.dataDir)) ? await loadMemberPurge() : undefined;
   if (flags.deleteEtcdData && !flags.force) await member?.assertMayDeleteMember(flags.dataDir);
   if (flags.purge && !flags.force) await assertJournalFound(flags);
+  if (flags.purge && !flags.dryRun) await confirmPurge(flags);
   const running = runningProcesses(flags.runDir);
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
@@ -72,6 +74,18 @@ export async function down(flags: DownFlags): Promise<void> {
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),
   );
+}
+
+/** Asks the kernel for the attached containers, because the agent may be stopped or hung. @throws CLI_NOT_CONFIRMED */
+async function confirmPurge(flags: ConfirmFlags): Promise<void> {
+  const kernel = openKernel();
+  const links = await kernel.links().finally(() => kernel.close());
+  const attached = links.flatMap(({ name, alias }) => {
+    const { containerId, ifname } = endpointOfAlias(alias);
+    return name === hostInterfaceName(containerId, ifname) ? `${containerId} (interface ${name})` : [];
+  });
+  const text = listing("The purge disconnects these containers:", attached);
+  await confirm(flags, { action: "purge this host", text, facts: attached, needsYes: attached.length > 0 });
 }
 
 /** A running agent has exclusive access to its journal, so the plan comes from the agent. */

@@ -10,7 +10,7 @@ import { importBytesMax, printable, printableJson, withoutMark } from "../../bas
 import { count } from "../../base/text/index.ts";
 import { connect, scopeQuery } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
-import { print } from "../print.ts";
+import { keepPrivate, print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 
 interface ExportedKey {
@@ -30,6 +30,7 @@ export async function exportKeys(prefix: string | undefined, options: RemoteOpti
     ({ key, flags, value }) =>
       `\t{\n\t\t"key": ${printableJson(key)},\n\t\t"flags": ${flags},\n\t\t"value": ${JSON.stringify(value)}\n\t}`,
   );
+  keepPrivate();
   process.stdout.write(entries.length === 0 ? "[]\n" : `[\n${entries.join(",\n")}\n]\n`);
 }
 

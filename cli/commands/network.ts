@@ -5,7 +5,6 @@ import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { tenantLabel } from "../../base/tenancy/index.ts";
 import { count } from "../../base/text/index.ts";
-import { poolWarnings } from "../../daemon/index.ts";
 import { uniqueLocalBlock } from "../../host/index.ts";
 import {
   deniesMetadata,
@@ -19,6 +18,7 @@ import { type BackendName, isAdvertised } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
+import { assertPoolsUnused } from "../host-pools.ts";
 import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -28,6 +28,7 @@ interface PoolOptions {
   readonly ipv6?: boolean;
   readonly pool?: readonly string[];
   readonly blockPrefix?: readonly string[];
+  readonly force?: boolean;
 }
 
 interface DenyOptions {
@@ -52,9 +53,9 @@ interface CreateOptions extends RemoteOptions, PoolOptions, DenyOptions {
 }
 
 export async function create(name: string, options: CreateOptions): Promise<void> {
-  const warnings = options.http === undefined ? poolWarnings(options.pool ?? []) : [];
-  const network = await connect(options).createNetwork(specOf(name, options));
-  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+  const spec = specOf(name, options);
+  await assertPoolsUnused(`create network ${JSON.stringify(name)}`, options.pool ?? [], options);
+  const network = await connect(options).createNetwork(spec);
   if (network.docker || network.swarm) {
     warnOfDockersPools(network.pools.map(({ cidr }) => cidr));
     await awaitDockerNetworks(options);
@@ -71,7 +72,6 @@ interface UpdateOptions extends RemoteOptions, PoolOptions, DenyOptions {
   readonly swarm?: boolean;
   readonly routedClients?: RoutedClients;
   readonly removeLabel?: readonly string[];
-  readonly force?: boolean;
 }
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
@@ -111,9 +111,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const own = networks.find((each) => each.name === name)?.pools ?? [];
   const pools = ipv6 && !given.some(isIpv6) ? [...given, own.find(isIpv6) ?? newIpv6Pool()] : given;
   const fresh = pools.map(({ cidr }) => cidr).filter((cidr) => !known.some((pool) => pool.cidr === cidr));
-  const warnings = options.http === undefined ? poolWarnings(fresh) : [];
-  if (warnings.length > 0 && !options.force)
-    throw fail(`${warnings.join("; ")}; a pool cannot be removed, so confirm it with --force`);
+  await assertPoolsUnused(`update network ${JSON.stringify(name)}`, fresh, options);
   const network = await client.updateNetwork(name, {
     ...(hasLabels && { labels: { ...added, ...removed } }),
     ...(pools.length > 0 && { pools }),
@@ -123,7 +121,6 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(routedClients && { routedClients }),
     ...denial,
   });
-  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   if (fresh.length > 0)
     process.stderr.write(
       "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",

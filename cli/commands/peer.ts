@@ -1,5 +1,5 @@
 /** `heddle peer add | file | update | ls | rm`. A private key is created or read here, and never sent. */
-import { fchmodSync, fstatSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { printableJson, printableLines, readText } from "../../base/files/index.ts";
 import { ago, shellWord, someOf } from "../../base/text/index.ts";
@@ -16,7 +16,7 @@ import { isWireguardKey } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { keyValues } from "../key-values.ts";
 import { duration, type RemoteOptions, valueOrFile } from "../options.ts";
-import { print } from "../print.ts";
+import { keepPrivate, print } from "../print.ts";
 import { table } from "../table.ts";
 
 interface FileOptions extends RemoteOptions {
@@ -174,7 +174,7 @@ async function printFile(
   advice: readonly string[],
 ): Promise<void> {
   const text = printPeerFile(peer.file, options.dns, privateKey);
-  if (privateKey !== undefined) keepPrivate(process.stdout.fd);
+  if (privateKey !== undefined) keepPrivate();
   const plain = options.json ? printableJson({ ...peer, text: `${text}\n` }) : printableLines(text);
   write(options.qr ? await qrCode(text.replace(/^#.*\n/gm, "")) : `${plain}\n`);
   const notes = [
@@ -207,15 +207,6 @@ function write(text: string): void {
       `print the file: ${messageOf(cause)}; choose another output`,
       { cause },
     );
-  }
-}
-
-/** The shell creates a file that all users can read. A file of another owner stays as it is. */
-function keepPrivate(fd: number): void {
-  try {
-    if (fstatSync(fd).isFile()) fchmodSync(fd, 0o600);
-  } catch {
-    process.stderr.write("heddle: the file has a private key; run `chmod 600` on it\n");
   }
 }
 

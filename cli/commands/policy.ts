@@ -4,6 +4,7 @@ import type { ApiClient } from "../../api/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
+  assertEffective,
   assertNetworksExist,
   auditWarnings,
   defaultPolicyNetwork,
@@ -15,6 +16,7 @@ import {
   policyOf,
   policyWarnings,
 } from "../../policy/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -26,7 +28,7 @@ export const policiesPath = "/v1/heddle/policies";
 /** Half of what a request may have, and more than the largest policy. */
 const partBytesMax = 512 * 1024;
 
-interface ApplyOptions extends RemoteOptions {
+interface ApplyOptions extends RemoteOptions, ConfirmFlags {
   readonly network?: string;
   readonly audit?: boolean;
 }
@@ -35,18 +37,30 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
   const files = await Promise.all([...new Set(paths)].map((file) => fileOrInput("the policies from", file)));
   const { readPolicies } = await loadPolicyReader();
   const agent = connect(options);
-  const { policies: written, skipped } = readPolicies(files, options.network ?? (await tenantOfToken(agent)));
+  const network = options.network ?? (await tenantOfToken(agent));
+  const { policies: written, skipped } = readPolicies(files, network, "apply");
+  for (const policy of written) assertEffective(policy);
   const policies = options.audit ? written.map(inAuditMode) : written;
   const networks = await agent.networks();
   const listed = await agent.json<readonly ListedPolicy[]>("GET", policiesPath);
   const ofClusters = listed.filter(({ origin }) => origin);
   // The server checks this too, but only for one part at a time.
   assertNetworksExist(policies, networks, ofClusters);
-  for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
-  warn(skipped);
-  warn(applyWarnings(policies, listed, networks, "done"));
   const audited = policies.filter(isAudit).map(nameOf);
-  print(options, { applied: policies.map(nameOf), ...(audited.length > 0 && { audited }) }, () =>
+  const facts = { applied: policies.map(nameOf), ...(audited.length > 0 && { audited }) };
+  const ended = endedEnforcement(policies, listed);
+  const text = ended ?? listing("This applies the policies:", facts.applied);
+  const isConfirmed = await confirm(options, {
+    action: "apply the policies",
+    text,
+    facts,
+    needsYes: !!ended,
+  });
+  if (isConfirmed)
+    for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
+  warn([...skipped, ...applyWarnings(policies, listed, networks)]);
+  if (!isConfirmed) return;
+  print(options, facts, () =>
     policies
       .map((policy) => `applied policy ${nameOf(policy)}${isAudit(policy) ? " in audit mode" : ""}`)
       .join("\n"),
@@ -103,11 +117,10 @@ export function applyWarnings(
   applied: readonly KubernetesPolicy[],
   before: readonly ListedPolicy[],
   networks: Parameters<typeof policyWarnings>[1],
-  tense: "planned" | "done",
 ): readonly string[] {
   const ofClusters = before.filter(({ origin }) => origin);
   return [
-    ...modeWarnings(applied, before, tense),
+    ...modeWarnings(applied, before),
     ...applied.flatMap((policy) => [
       ...namesakeWarnings(policy, ofClusters),
       ...policyWarnings(policy, networks),
@@ -115,25 +128,28 @@ export function applyWarnings(
   ];
 }
 
+/** Lists the enforced policies that the apply would put into audit mode, which opens their containers. */
+export function endedEnforcement(
+  applied: readonly KubernetesPolicy[],
+  before: readonly ListedPolicy[],
+): string | undefined {
+  const enforced = new Set(before.filter((policy) => !isAudit(policy)).map(nameOf));
+  const names = applied.filter((policy) => isAudit(policy) && enforced.has(nameOf(policy))).map(nameOf);
+  return names.length > 0
+    ? listing("In audit mode, these policies would no longer be enforced:", names)
+    : undefined;
+}
+
 function modeWarnings(
   applied: readonly KubernetesPolicy[],
   before: readonly ListedPolicy[],
-  tense: "planned" | "done",
 ): readonly string[] {
   const audited = applied.filter(isAudit);
   if (audited.length === 0) return [];
-  const enforced = new Set(before.filter((policy) => !isAudit(policy)).map(nameOf));
   const all = [
     ...new Map([...before, ...applied].map((policy) => [nameOf(policy), policyOf(policy)])).values(),
   ];
-  const loss =
-    tense === "done"
-      ? "is no longer enforced; apply it without audit mode to enforce it again"
-      : "would no longer be enforced; remove its audit mode to keep it enforced";
-  return audited.flatMap((policy) => [
-    ...(enforced.has(nameOf(policy)) ? [`policy ${nameOf(policy)} ${loss}`] : []),
-    ...auditWarnings(policyOf(policy), all),
-  ]);
+  return audited.flatMap((policy) => auditWarnings(policyOf(policy), all));
 }
 
 function namesakeWarnings(policy: KubernetesPolicy, listed: readonly ListedPolicy[]): readonly string[] {

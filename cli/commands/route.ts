@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
 import { shellWord, someOf } from "../../base/text/index.ts";
 import type { ShownRoute } from "../../features/index.ts";
+import { type ConfirmFlags, confirmLists } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -29,16 +30,20 @@ export async function add(range: string, options: RouteOptions): Promise<void> {
   print(options, route, () => `added route ${route.range}\n\n${describe(route)}\n${note}`);
 }
 
-export async function update(range: string, options: RouteOptions): Promise<void> {
+export async function update(range: string, options: RouteOptions & ConfirmFlags): Promise<void> {
   if (options.network && options.networks === false)
     throw usage("update", range, "give --network or --no-networks, not both");
   const change = settingsOf(options);
   if (Object.keys(change).length === 0)
     throw usage("update", range, "nothing would change; give an option, such as --via");
-  const route = await reported(
-    await connect(options).json<ShownRoute>("PUT", pathOf(range), change),
-    options,
-  );
+  const client = connect(options);
+  const { gateways, networks } = await client.json<ShownRoute>("GET", pathOf(range));
+  const isConfirmed = await confirmLists(options, `update route ${range}`, {
+    gateway: [gateways.map(({ node }) => node), options.via],
+    network: [networks, options.network],
+  });
+  if (!isConfirmed) return;
+  const route = await reported(await client.json<ShownRoute>("PUT", pathOf(range), change), options);
   print(options, route, () => `updated route ${route.range}\n\n${describe(route)}`);
 }
 

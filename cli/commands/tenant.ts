@@ -5,11 +5,11 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { type QuotaName, quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
 import { count, formatNumber, parseQuantity, shellWord, someOf } from "../../base/text/index.ts";
-import { poolWarnings } from "../../daemon/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
 import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import { awaitDockerNetworks, warnOfDockersPools } from "../docker-networks.ts";
+import { assertPoolsUnused } from "../host-pools.ts";
 import { keyValues } from "../key-values.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -32,11 +32,12 @@ interface AddOptions extends RemoteOptions {
   readonly allowMetadata?: boolean;
   readonly quota?: readonly string[];
   readonly adopt?: boolean;
+  readonly force?: boolean;
 }
 
 export async function add(name: string, options: AddOptions): Promise<void> {
   const { pool = [], ipv6, docker = false, swarm = false, encrypt, deny, allowMetadata, adopt } = options;
-  const warnings = options.http === undefined ? poolWarnings(pool) : [];
+  await assertPoolsUnused(`add tenant ${JSON.stringify(name)}`, pool, options);
   const tenant = await connect(options).json<NewTenant>("POST", path, {
     name,
     network: {
@@ -52,7 +53,6 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     quotas: Object.fromEntries(Object.entries(readQuotas(options.quota)).filter(([, max]) => max !== null)),
     ...(adopt && { adopt }),
   });
-  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
   const isInDocker = docker || swarm;
   if (isInDocker) warnOfDockersPools(tenant.networks.flatMap(({ pools }) => pools));
   if (isInDocker) await awaitDockerNetworks(options);

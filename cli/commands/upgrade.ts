@@ -52,7 +52,7 @@ export async function finish(options: FinishOptions): Promise<void> {
   if (needsBackup && backup === undefined)
     throw usage(
       "the files of this pod do not outlast it",
-      `add \`--backup - > ${exampleFile}\` to save the backup on your machine`,
+      `run \`umask 077\`, and add \`--backup - > ${exampleFile}\` to save the backup on your machine`,
     );
   if (options.yes && !options.json) process.stderr.write(`${printableLines(steps)}\n`);
   await confirm(options, preview);

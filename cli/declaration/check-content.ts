@@ -5,12 +5,10 @@
 
 import { type YamlPath, yamlLimits } from "../../base/files/index.ts";
 import { setLimits } from "../../features/index.ts";
+import { whyValueIsNeeded } from "../../policy/index.ts";
 
 /** The fields whose members the user names or words freely. */
 const freeFields: ReadonlySet<unknown> = new Set(["meta", "labels", "nodeMeta", "serviceMeta", "tags"]);
-
-/** The fields of a policy's rule whose absence admits more. */
-const narrowingFields: ReadonlySet<unknown> = new Set(["from", "to", "ports", "podSelector"]);
 
 export interface Refusals {
   invalid(place: YamlPath, why: string): Error;
@@ -41,11 +39,8 @@ export function checkContent(root: unknown, { invalid, tooLarge }: Refusals): un
   const member = (key: string | number, value: unknown) => {
     place.push(key);
     count(typeof key === "string" ? key : "");
-    if (value === null && narrowingFields.has(key) && place[0] === "policies" && place.length > 5)
-      throw invalid(
-        place,
-        `${key} has no value, so the rule would not be limited by it; give it one, or remove the field or the rule`,
-      );
+    const why = value === null && place[0] === "policies" && whyValueIsNeeded(place.slice(2));
+    if (why) throw invalid(place, why);
     const isKept = isFreeText(place) || place.at(-2) === "matchLabels" || place.at(-2) === "annotations";
     const copied = value === null && !isKept && typeof key === "string" ? [] : [[key, copy(value)] as const];
     place.pop();

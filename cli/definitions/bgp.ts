@@ -1,6 +1,6 @@
 /** `heddle bgp`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 export function defineBgp(program: Command): void {
   const bgp = define(
@@ -26,12 +26,14 @@ export function defineBgp(program: Command): void {
     .option("--mesh", "connect the nodes to each other (full mesh) instead of to a router")
     .action(async (name, options) => (await import("../commands/bgp.ts")).addPeer(name, options));
   withSettings(
-    define(
-      peer,
-      "update",
-      "change a BGP peer; sessions that the change does not affect stay up",
-      "heddle bgp peer update tor1 --node h1 h2 h3",
-      "heddle bgp peer update tor1 --hold-time 30s --ttl-security",
+    asksFirst(
+      define(
+        peer,
+        "update",
+        "change a BGP peer; sessions that the change does not affect stay up",
+        "heddle bgp peer update tor1 --node h1 h2 h3",
+        "heddle bgp peer update tor1 --hold-time 30s --ttl-security",
+      ),
     ),
   )
     .argument("<name>", "name of the peer")

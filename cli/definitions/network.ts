@@ -17,6 +17,7 @@ export const swarmHelp =
 export const ipv6Help = "draw an IPv6 pool too, although --docker, --swarm or --pool is given";
 export const denyHelp = "outside ranges that the containers never reach, whatever their policies say";
 export const allowHelp = "private ranges of the site that the containers of a tenant may reach";
+export const forcePoolHelp = "add a pool although it overlaps an address or route of this host";
 export const metadataHelp =
   "let the containers reach the metadata addresses of clouds, which may hand out the host's credentials";
 
@@ -96,6 +97,7 @@ export function defineNetwork(program: Command): void {
       "--label <key=value...>",
       "labels of the network; a policy selects networks by them in its namespaceSelector",
     )
+    .option("--force", forcePoolHelp)
     .action(async (name, options) => (await import("../commands/network.ts")).create(name, options));
   remote(
     define(
@@ -133,7 +135,7 @@ export function defineNetwork(program: Command): void {
     .option("--no-allow-metadata", "deny those addresses again")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
-    .option("--force", "add a pool although it overlaps an address or route of this host")
+    .option("--force", forcePoolHelp)
     .action(async (name, options) => (await import("../commands/network.ts")).update(name, options));
   remote(define(network, "ls", "list networks", "heddle network ls")).action(async (options) =>
     (await import("../commands/network.ts")).list(options),

@@ -13,16 +13,18 @@ export function definePolicy(program: Command): void {
     "heddle policy ls",
   );
   waitOptions(
-    remote(
-      define(
-        policy,
-        "apply",
-        "create or replace network policies from NetworkPolicy manifests; no Kubernetes is needed",
-        "heddle policy apply policies.yaml",
-        "heddle policy apply --wait policies.yaml",
-        "heddle policy apply --audit policies.yaml",
-        "kubectl get networkpolicy --output yaml | heddle policy apply -",
-        "helm template shop ./chart | heddle policy apply --network shop -",
+    asksFirst(
+      remote(
+        define(
+          policy,
+          "apply",
+          "create or replace network policies from NetworkPolicy manifests; no Kubernetes is needed",
+          "heddle policy apply policies.yaml",
+          "heddle policy apply --wait policies.yaml",
+          "heddle policy apply --audit policies.yaml",
+          "kubectl get networkpolicy --output yaml | heddle policy apply -",
+          "helm template shop ./chart | heddle policy apply --network shop -",
+        ),
       ),
     ),
   )

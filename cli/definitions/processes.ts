@@ -228,6 +228,7 @@ export function defineProcesses(program: Command): void {
       "with --purge: continue even without the agent's journal, or between the switch from Consul and its finish; lets --delete-etcd-data delete the data of a server that still votes",
     )
     .option("--dry-run", "print the changes without making them")
+    .option("--yes", "with --purge: do not ask before disconnecting the attached containers")
     .action(async (options) => (await import("../commands/down.ts")).down(options));
 }
 

@@ -1,6 +1,6 @@
 /** `heddle route`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 const commands = () => import("../commands/route.ts");
 const rangeHelp = "range outside of the fabric, such as 10.0.5.0/24, or one address";
@@ -18,11 +18,13 @@ export function defineRoute(program: Command): void {
     ),
   ).action(async (range, options) => (await commands()).add(range, options));
   withSettings(
-    define(
-      route,
-      "update",
-      "change a route; each given list replaces the previous one",
-      "heddle route update 10.0.5.0/24 --network physics genomics",
+    asksFirst(
+      define(
+        route,
+        "update",
+        "change a route; each given list replaces the previous one",
+        "heddle route update 10.0.5.0/24 --network physics genomics",
+      ),
     ),
   )
     .option("--no-networks", "admit no network, only the hosts")

@@ -1,7 +1,15 @@
 /** `heddle tenant`. */
 import type { Command } from "commander";
 import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
-import { allowHelp, denyHelp, dockerHelp, ipv6Help, metadataHelp, swarmHelp } from "./network.ts";
+import {
+  allowHelp,
+  denyHelp,
+  dockerHelp,
+  forcePoolHelp,
+  ipv6Help,
+  metadataHelp,
+  swarmHelp,
+} from "./network.ts";
 import { asksFirst, define, remote } from "./options.ts";
 
 const load = () => import("../commands/tenant.ts");
@@ -39,6 +47,7 @@ export function defineTenant(program: Command): void {
     .option("--allow <cidr...>", allowHelp)
     .option("--allow-metadata", metadataHelp)
     .option("--quota <name=value...>", quotaHelp)
+    .option("--force", forcePoolHelp)
     .option("--adopt", "hand existing keys, services and other entries with its prefix to the tenant")
     .action(async (name, options) => (await load()).add(name, options));
   remote(define(tenant, "ls", "list the tenants", "heddle tenant ls")).action(async (options) =>

@@ -99,7 +99,7 @@ export async function compareWithDocker(setting: Setting): Promise<void> {
   }
 
   for (const site of sites) site.removeNetworks();
-  node.machine.sh("heddle down --purge");
+  node.machine.sh("heddle down --purge --yes");
   await compare(
     "purge",
     setting.open.filter((target) => /Docker's bridge|of the host/.test(target)),

@@ -79,7 +79,7 @@ test("a host becomes a router only when another program turns forwarding on, and
   await expect.poll(() => lan(), { timeout: 20_000 }).toEqual([false, true]);
   sh(host, forward(1));
   await expect.poll(() => lan(), { timeout: 20_000 }).toEqual(open);
-  await down("--purge");
+  await down("--purge", "--yes");
   expect(await lan()).toEqual(open);
 });
 
@@ -119,6 +119,6 @@ test.each([
   await expect.poll(() => lan(), commandPoll).toEqual(expected);
   await up();
   expect(await lan()).toEqual(expected);
-  await down("--purge");
+  await down("--purge", "--yes");
   expect(await lan()).toEqual(expected);
 });

@@ -125,7 +125,7 @@ export async function playDemo(json: boolean): Promise<boolean> {
         await runtimes.get(host)?.del({ containerId: container.id, netns: container.netns });
         await container.dispose();
       }
-      for (const host of hosts) fabric.ask(host, "down", "--purge", "--data-dir", host.dataDir);
+      for (const host of hosts) fabric.ask(host, "down", "--purge", "--yes", "--data-dir", host.dataDir);
       const left = hosts.flatMap((host, i) =>
         difference(before[i] ?? [], host.snapshot()).map((line) => `${host.name}: ${line}`),
       );

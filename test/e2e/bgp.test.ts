@@ -117,7 +117,7 @@ function pidOfBird(host: Host): number {
 }
 
 async function purge(host: Host): Promise<void> {
-  await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+  await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
 }
 
 /** Pings a hundred times a second until `work` is done, and returns the numbers of the lost packets. */

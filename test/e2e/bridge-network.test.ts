@@ -187,7 +187,7 @@ test("down --purge leaves the host as it was", async () => {
   for (const host of lab.hosts) {
     await lab.nothingLeft(host);
     await lab.fabric.agent(host).killHard();
-    lab.fabric.ask(host, "down", "--purge", "--data-dir", host.dataDir);
+    lab.fabric.ask(host, "down", "--purge", "--yes", "--data-dir", host.dataDir);
     expect(difference(before.get(host) ?? [], host.snapshot())).toEqual([]);
   }
 });

@@ -302,7 +302,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     c2.run(["nft", "delete table inet closed"]);
 
     const link = wireguardLinkOf(c2);
-    const down = await c2.runAsync(c2.heddle("down", "--purge", "--data-dir", c2.dataDir));
+    const down = await c2.runAsync(c2.heddle("down", "--purge", "--yes", "--data-dir", c2.dataDir));
     expect(down).toMatchObject({ status: 0 });
     expect(difference(before, c2.snapshot())).toEqual([]);
     expect(readdirSync(c2.dataDir)).not.toContain("wireguard.json");

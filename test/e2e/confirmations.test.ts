@@ -2,7 +2,7 @@
  * Every command that deletes or replaces what its user did not name lists that, and changes nothing without a yes.
  * cli/confirm.test.ts classifies the commands.
  */
-import { writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { shellWord } from "../../base/text/index.ts";
@@ -61,6 +61,20 @@ interface Scene {
   readonly isThere: () => boolean;
 }
 
+function policy(name: string, annotations = {}): object {
+  const metadata = { name, namespace: "front", annotations };
+  return { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec: { podSelector: {} } };
+}
+
+function file(content: object): string {
+  const path = join(server.dataDir, "content.json");
+  writeFileSync(path, JSON.stringify(content));
+  return path;
+}
+
+const isEnforced = (name: string) => () =>
+  !heddle("policy", "show", `front/${name}`).includes("heddle.io/mode: audit");
+
 function revocation(): Scene {
   const [first, second] = tokenPair();
   return { args: [first], lost: second, isThere: has("heddle/tenant-tokens", second) };
@@ -112,6 +126,35 @@ const scenes: readonly (readonly [command: string, title: string, prepare: () =>
         return { args: [declaration("app", "app/a")], lost: "- key app/b", isThere: hasKey("app/b") };
       },
     ],
+    [
+      "policy apply",
+      "the enforcement of a policy",
+      () => {
+        heddle("policy", "apply", file(policy("db")));
+        return { args: [file(policy("db")), "--audit"], lost: "front/db", isThere: isEnforced("db") };
+      },
+    ],
+    [
+      "apply",
+      "the enforcement of a policy",
+      () => {
+        heddle("apply", file({ set: "rules", policies: [policy("web")] }));
+        const args = [file({ set: "rules", policies: [policy("web", { "heddle.io/mode": "audit" })] })];
+        return { args, lost: "front/web", isThere: isEnforced("web") };
+      },
+    ],
+    [
+      "bgp peer update",
+      "a zone that its list no longer has",
+      () => {
+        heddle(..."bgp peer add tor --address 10.77.9.1 --as 65000 --zone rack1".split(" "));
+        return {
+          args: ["tor", "--zone", "rack2"],
+          lost: "zone rack1",
+          isThere: has("heddle/bgp/peers", "rack1"),
+        };
+      },
+    ],
     ["set rm", "the members", () => ({ args: ["app"], lost: "- key app/a", isThere: hasKey("app/a") })],
     ["tenant token rm", "the tokens that the token created", revocation],
     ["acl token rm", "the tokens that the token created", revocation],
@@ -146,6 +189,16 @@ const scenes: readonly (readonly [command: string, title: string, prepare: () =>
         };
       },
     ],
+    [
+      "route update",
+      "a network that its list no longer has",
+      async () => {
+        await fabric.startAgent(lab.addHost("h4", 1));
+        heddle(..."route add 10.0.5.0/24 --via h4 --network front back".split(" "));
+        const args = ["10.0.5.0/24", "--network", "front"];
+        return { args, lost: "network back", isThere: has("heddle/routes", '"back"') };
+      },
+    ],
   ];
 
 beforeAll(async () => {
@@ -164,6 +217,7 @@ beforeAll(async () => {
     "127.0.0.1:8500",
   );
   await waitFor("a tenant", () => heddle("tenant", "add", "lab"));
+  for (const name of ["front", "back"]) heddle("network", "create", name);
 });
 afterAll(() => lab?.dispose());
 
@@ -182,7 +236,8 @@ test.each(scenes)("`heddle %s` asks before it destroys %s", async (command, _tit
 test("every command that asks has a scene", () => {
   const asking = commands.filter(({ command }) => command.options.some(({ long }) => long === "--yes"));
   // These need a Kubernetes cluster and the previous release: long/pods-and-containers.test.ts and long/releases.test.ts.
-  const elsewhere = ["policy rm", "upgrade finish"];
+  // `down` needs a container: policies.test.ts.
+  const elsewhere = ["policy rm", "upgrade finish", "down"];
   expect(new Set([...scenes.map(([command]) => command), ...elsewhere])).toEqual(
     new Set(asking.map(({ name }) => name)),
   );
@@ -214,3 +269,45 @@ test("a command does not ask for what its arguments name", () => {
   const { id } = JSON.parse(heddle("plan", smaller, "--json"));
   expect(heddle("apply", smaller, "--plan", id)).toContain("1 removed");
 });
+
+test("a policy that would leave its containers open is refused, in a file and in a declaration", () => {
+  const idle = { policyTypes: ["Ingress"], egress: [{ ports: [{ port: 443 }] }] };
+  for (const [spec, cause] of [
+    [idle, "add Egress to policyTypes"],
+    [{ podSelector: { matchLabels: { app: "$APP" } } }, "fill in the template"],
+    [{ ingress: [{ from: null }] }, "from has no value"],
+  ] as const) {
+    const open = { ...policy("open"), spec };
+    expect(attempt("policy", "apply", file(open), "--yes").stderr).toContain(cause);
+    expect(attempt("apply", file({ set: "open", policies: [open] }), "--yes").stderr).toContain(cause);
+    expect(has("heddle/policies", '"open"')()).toBe(false);
+    heddle("policy", "rm", file(open));
+  }
+  heddle(
+    "policy",
+    "apply",
+    file({ ...policy("open"), spec: { ...idle, policyTypes: ["Ingress", "Egress"] } }),
+  );
+});
+
+test("a declaration asks before it takes a range that this host uses", () => {
+  const path = file({ set: "lan", networks: [{ name: "lan", pools: [{ cidr: "10.77.0.0/16" }] }] });
+  expect(attempt("apply", path)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("10.77.0.0/16 overlaps"),
+  });
+  expect(has("heddle/networks", '"lan"')()).toBe(false);
+});
+
+test.each(["snapshot save -", "kv export", "plan --import"])(
+  "`heddle %s > FILE` makes the file private",
+  (command) => {
+    const path = join(server.dataDir, command.replaceAll(" ", ""));
+    const line = server
+      .heddle(...command.split(" "))
+      .map(shellWord)
+      .join(" ");
+    server.run(["sh", "-c", `umask 022; ${line} > ${shellWord(path)}`]);
+    expect(statSync(path).mode & 0o777).toBe(0o600);
+  },
+);

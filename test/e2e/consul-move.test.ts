@@ -212,7 +212,7 @@ test("no client reaches the outdated Consul, whatever happens to the redirect", 
   expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");
   // The way back must not count this as a restore.
   expect(await site.http(s1, "PUT /v1/snapshot", { token: "", body: "x" })).toMatchObject({ status: 403 });
-  const purge = await c1.runAsync(c1.heddle("down", "--purge", "--data-dir", c1.dataDir));
+  const purge = await c1.runAsync(c1.heddle("down", "--purge", "--yes", "--data-dir", c1.dataDir));
   expect(purge.stderr).toContain("MOVE_REFUSED");
   c1.run(["nft", "delete", "table", "inet", "heddle_consul"]);
   await expect.poll(() => site.answering(c1), patiently).toBe("Heddle");

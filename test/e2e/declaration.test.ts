@@ -147,7 +147,7 @@ test("commands warn before a policy, a secret or a set loses its effect", () => 
     "namespace: back, annotations: { heddle.io/mode: audit }",
   );
   expect(heddle("plan", save("audit.yaml", audited)).stderr).toContain(
-    "back/closed would no longer be enforced",
+    "would no longer be enforced:\n  back/closed",
   );
   const snapshot = join(h2.dataDir, "shop.snap");
   heddle("snapshot", "save", snapshot, "--user-data");

@@ -126,7 +126,7 @@ test("down --purge removes its own Docker networks, sockets, interfaces and rule
   });
   await fabric.agent(host).killHard();
   expect(existsSync(join(otherDir, "heddle.sock"))).toBe(true);
-  fabric.ask(host, "down", "--purge", "--data-dir", host.dataDir);
+  fabric.ask(host, "down", "--purge", "--yes", "--data-dir", host.dataDir);
   fabric.ask(host, "docker", "uninstall", "--plugin-dir", engine.specDir);
   expect(networks()).toEqual(["demo"]);
   expect(engine.log()).not.toContain("Unable to connect to plugin");

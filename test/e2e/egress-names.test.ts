@@ -255,6 +255,6 @@ test("a layer-2 network has rules by name too", async () => {
 test("a purge removes the files of admitted addresses and aliases", () => {
   const files = ["egress-names", "egress-aliases"].map((name) => join(h1.runDir, name));
   expect(files.map(existsSync)).toEqual([true, true]);
-  h1.run(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  h1.run(h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir));
   expect(files.map(existsSync)).toEqual([false, false]);
 });

@@ -281,7 +281,7 @@ test("a purge removes programs and table, and restores the settings", () => {
   const steps = heddle(h2, "down", "--purge", "--dry-run");
   expect(steps).toContain("heddle_leave from eth0");
   expect(steps).toContain("sysctl -w net.netfilter.nf_conntrack_tcp_be_liberal=0");
-  heddle(h2, "down", "--purge");
+  heddle(h2, "down", "--purge", "--yes");
   expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
   expect(settingsOf(h2)).toBe(formerSettings);
   expect(existsSync(join(h2.dataDir, "before-fast-path.conf"))).toBe(false);

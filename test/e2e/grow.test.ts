@@ -199,7 +199,8 @@ test("a first server that is killed during its move continues, and the waiting s
   expect(String(await fabric.api(joiner).kvGet("before"))).toBe("1");
 
   // A purge keeps the data of every member.
-  const purge = (host: Host) => host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+  const purge = (host: Host) =>
+    host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
   await Promise.all([purge(joiner), purge(spare)]);
   expect([joiner, spare].map((host) => fabric.etcdPid(host))).toEqual([undefined, undefined]);
   expect([joiner, spare].map(({ dataDir }) => existsSync(join(dataDir, "etcd")))).toEqual([true, true]);

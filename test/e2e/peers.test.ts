@@ -384,7 +384,9 @@ test("a gateway without peers has no namespace, and a purge of one with peers le
   expect(componentOf(gateway, "peers")).toBeUndefined();
 
   await reaches(fabric.add("laptop", "demo").place, far.addresses);
-  const purge = await gateway.runAsync(gateway.heddle("down", "--purge", "--data-dir", gateway.dataDir));
+  const purge = await gateway.runAsync(
+    gateway.heddle("down", "--purge", "--yes", "--data-dir", gateway.dataDir),
+  );
   expect(purge).toMatchObject({ status: 0 });
   expect(existsSync(namespace)).toBe(false);
   expect(difference(fabric.cluster.before.get(gateway) ?? [], gateway.snapshot())).toEqual([]);

@@ -271,6 +271,12 @@ test("a purge leaves the host as it was", async () => {
   expect(tables()).toContain("heddle_policy");
   await cluster.fabric.agent(h2).stop();
   expect(tables()).toContain("heddle_policy");
-  h2.run(h2.heddle("down", "--purge", "--data-dir", h2.dataDir));
+  const purge = h2.heddle("down", "--purge", "--data-dir", h2.dataDir);
+  expect(h2.tryRun(purge)).toMatchObject({
+    status: 2,
+    stderr: expect.stringMatching(/disconnects these containers:\n.*interface hd.*CLI_NOT_CONFIRMED/s),
+  });
+  expect(tables()).toContain("heddle_policy");
+  h2.run([...purge, "--yes"]);
   expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
 });

@@ -54,7 +54,7 @@ describe("heddle up", () => {
 describe("a host that joins a fabric whose pool it uses a part of", () => {
   test("keeps its own connections, and says which range and what to do", async () => {
     h2.run(["ip", "route", "add", "10.143.70.0/24", "via", "10.77.2.1"]);
-    h1.run(h1.heddle("network", "create", "shop", "--pool", pool));
+    h1.run(h1.heddle("network", "create", "shop", "--pool", pool, "--force"));
     const { token } = JSON.parse(h1.run(h1.heddle("token", "create", "--json"))) as { token: string };
     await startAgent(h2, { servers: [h1], token });
     const { summary, cure } = await waitFor("the range to be reported", () => {
@@ -73,13 +73,17 @@ describe("a host that joins a fabric whose pool it uses a part of", () => {
     expect(pings(h2)).toBe(true);
   });
 
-  test("warns an operator who gives such a pool to a network", () => {
+  test("refuses to give such a pool to a network without --force", () => {
     const { stderr } = h2.tryRun(h2.heddle("network", "create", "late", "--pool", "10.143.0.0/18"));
     expect(stderr).toBe("");
-    const warned = h2.tryRun(h2.heddle("network", "create", "later", "--pool", "10.77.2.0/24"));
-    expect([warned.status, warned.stderr]).toEqual([
-      0,
-      expect.stringContaining("choose another range unless"),
-    ]);
+    for (const command of ["network create later", "tenant add later", "network update late"]) {
+      const refused = h2.tryRun(h2.heddle(...command.split(" "), "--pool", "10.77.2.0/24"));
+      expect(refused).toMatchObject({
+        status: 2,
+        stderr: expect.stringMatching(/choose another range unless.*--force/),
+      });
+    }
+    expect(h2.run(h2.heddle("network", "ls"))).not.toContain("10.77.2.0/24");
+    h2.run(h2.heddle("network", "create", "later", "--pool", "10.77.2.0/24", "--force"));
   });
 });

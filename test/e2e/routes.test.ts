@@ -310,7 +310,7 @@ describe("failover", () => {
   });
 
   test("needs no server, and new connections work within 5 s", async () => {
-    await site.change(`route update ${lan.range4} --via s1`);
+    await site.change(`route update ${lan.range4} --via s1 --yes`);
     await site.change(`route update ${lan.range4} --via s1 s2`);
     await comesFrom(client.container, lan.db4, "10.0.5.1");
     await site.cluster.fabric.server.killHard();
@@ -374,7 +374,7 @@ describe("the end of a route", () => {
   test("a purge removes a gateway's routes", async () => {
     await site.change(`route add ${lan.range4} --via s2 --network demo`);
     const before = linesOf(s2);
-    s2.run(s2.heddle("down", "--purge", "--force", "--data-dir", s2.dataDir));
+    s2.run(s2.heddle("down", "--purge", "--yes", "--force", "--data-dir", s2.dataDir));
     expect(difference(before, linesOf(s2))).toHaveLength(before.length);
     expect(before.length).toBeGreaterThan(0);
   });

@@ -293,7 +293,7 @@ describe("processes that are killed", () => {
     await cluster.cni(far).del(three.container.attachment);
     await cluster.fabric.agent(far).killHard();
     expect(far.run(["nft", "list", "tables"])).toContain("heddle_services");
-    cluster.fabric.ask(far, "down", "--purge", "--data-dir", far.dataDir);
+    cluster.fabric.ask(far, "down", "--purge", "--yes", "--data-dir", far.dataDir);
     expect(difference(cluster.before.get(far) ?? [], far.snapshot())).toEqual([]);
   });
 });

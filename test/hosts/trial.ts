@@ -144,7 +144,7 @@ export class Trial {
   async leave(): Promise<void> {
     for (const host of [this.#joining, this.#server]) {
       for (const container of host.containers) await container.dispose();
-      await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+      await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
     }
   }
 

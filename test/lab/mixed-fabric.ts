@@ -165,7 +165,7 @@ export class MixedFabric {
   async purge(name: HostName, release: Release): Promise<readonly string[]> {
     const machine = this.#machine(name);
     machine.release = release;
-    await this.down(name, "--purge");
+    await this.down(name, "--purge", ...(release === current ? ["--yes"] : []));
     return difference(machine.before, machine.host.snapshot());
   }
 
@@ -183,7 +183,7 @@ export class MixedFabric {
       await machine.process?.killHard();
       if (run(["ip", "netns", "pids", basename(machine.host.netns)]) === "") continue;
       machine.release = current;
-      this.tryHeddle(name, "down", "--purge", "--data-dir", machine.host.dataDir);
+      this.tryHeddle(name, "down", "--purge", "--yes", "--data-dir", machine.host.dataDir);
     }
     await this.lab.dispose();
   }

@@ -165,7 +165,7 @@ export class SourceLab {
     this.datagrams.close();
     // BIRD and wireguard-go outlive the agents.
     for (const host of [this.h3, this.h2, this.h1])
-      await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+      await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
     await this.cluster.dispose();
   }
 

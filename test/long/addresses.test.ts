@@ -130,7 +130,7 @@ test("an added pool works on running agents", async () => {
   const closed = await fabric.attach("h2", "grown", "app=closed");
   await expect(fabric.attach("h2", "grown")).rejects.toThrow("is full");
   const underlay = () => fabric.heddle("h2", "network", "update", "grown", "--pool", "10.77.0.0/16");
-  expect(underlay).toThrow("confirm it with --force");
+  expect(underlay).toThrow("in that case, add --force");
   fabric.heddle("h2", "network", "update", "grown", "--pool", "10.62.0.0/24");
   await expect.poll(() => fabric.component("h2", "ipam")?.state, poll).toBe("ok");
   for (const name of fabric.agents) {

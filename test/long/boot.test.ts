@@ -216,7 +216,7 @@ describe("one host with heddle.service", () => {
 
   test("heddle down --purge stops the unit and leaves the network as it was", () => {
     expect(host.snapshot()).not.toEqual(untouched);
-    host.sh("heddle down --purge");
+    host.sh("heddle down --purge --yes");
     expect(host.property("heddle", "ActiveState")).toBe("inactive");
     expect(host.snapshot()).toEqual(untouched);
   });

@@ -119,7 +119,7 @@ test("a change of Consul's settings does not block the way back", async () => {
 
 test("a host that a purge has given back to Consul stays there", async () => {
   const s1 = await switched({ acl: "off" });
-  s1.run(s1.heddle("down", "--purge", "--force", "--data-dir", s1.dataDir));
+  s1.run(s1.heddle("down", "--purge", "--yes", "--force", "--data-dir", s1.dataDir));
   const start = site.launchHeddle(s1);
   start.expectFault(/./);
   expect(await start.ended).not.toBe(0);

@@ -104,7 +104,7 @@ async function attach(host: Host, network: string, args: string): Promise<Member
 }
 
 function purge(host: Host) {
-  return host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+  return host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
 }
 
 async function pings({ container }: Member, ...target: readonly string[]): Promise<boolean> {

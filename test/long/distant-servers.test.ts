@@ -178,6 +178,6 @@ test("the others write without the first provider, and its forgotten server lear
   await cluster.startAgent(s1);
   await expect.poll(listedOn(s1), rarely).toContain("s1 is no longer a member of etcd");
 
-  s3.run(s3.heddle("down", "--purge", "--data-dir", s3.dataDir));
+  s3.run(s3.heddle("down", "--purge", "--yes", "--data-dir", s3.dataDir));
   expect(s3.run(["nft", "list", "tables"])).not.toContain("heddle_etcd");
 }, 400_000);

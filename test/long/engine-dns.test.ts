@@ -323,7 +323,9 @@ test("podman's containers and Docker's find each other by name and alias, also a
 
 test("a purge restores the engine's file, and says that the engine needs a restart", async () => {
   first.docker("rm", "-f", ...first.docker("ps", "-aq").split("\n"));
-  const { stdout, stderr } = await h1.runAsync(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  const { stdout, stderr } = await h1.runAsync(
+    h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir),
+  );
   expect(stdout).toContain(`restore ${config}`);
   expect(stderr).toContain("until Docker starts again");
   expect([readFileSync(config, "utf8"), existsSync(`${config}.heddle`)]).toEqual([settings, false]);

@@ -63,7 +63,7 @@ afterAll(async () => {
   datagrams.close();
   // BIRD outlives the agents.
   for (const host of cluster?.hosts ?? [])
-    await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+    await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
   await cluster?.dispose();
 });
 

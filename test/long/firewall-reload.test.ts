@@ -141,6 +141,6 @@ test("an agent without the fast path ends them too", async () => {
 
 test("a purge removes the table of ended flows", () => {
   expect(h1.run(["nft", "list", "tables"])).toContain("heddle_ended");
-  h1.run(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  h1.run(h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir));
   expect(h1.run(["nft", "list", "tables"])).toBe("");
 });

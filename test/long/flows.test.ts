@@ -358,7 +358,7 @@ describe("a purge", () => {
     for (const client of [foreign, ...clients]) await client.killHard();
 
     await cluster.fabric.agent(h2).killHard();
-    cluster.fabric.ask(h2, "down", "--purge", "--data-dir", h2.dataDir);
+    cluster.fabric.ask(h2, "down", "--purge", "--yes", "--data-dir", h2.dataDir);
     expect(await flowsOf(h2, ({ reply }) => reply.source === holder.ipv4)).toEqual([]);
     expect(await flowsOf(h2, toPort(5143))).toHaveLength(1);
   });

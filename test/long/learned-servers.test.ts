@@ -158,6 +158,6 @@ test("an agent that restarts while its configured server is dead joins a learned
   await processes.get(h1)?.killHard();
   await startAgent();
   await expect.poll(() => row("server")?.state, polling).toBe("ok");
-  await h1.runAsync(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  await h1.runAsync(h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir));
   expect(existsSync(savedList())).toBe(false);
 });

@@ -132,7 +132,7 @@ afterAll(async () => {
   datagrams.close();
   for (const host of [spot, ...cluster.hosts]) {
     await cluster.fabric.agent(host).killHard();
-    host.tryRun(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+    host.tryRun(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
   }
   tryRun(["umount", "--lazy", spot.dataDir]);
   await cluster.dispose();

@@ -142,6 +142,6 @@ test("a purge removes the table that a killed agent has left", async () => {
   engine.docker("stop", "-t0", "app");
   await agent.killHard();
   expect(hasTable()).toBe(true);
-  h1.run(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  h1.run(h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir));
   expect(hasTable()).toBe(false);
 });

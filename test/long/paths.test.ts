@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterAll(async () => {
   // BIRD and `wireguard-go` survive the agents.
   for (const host of cluster?.hosts ?? [])
-    await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+    await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
   await cluster?.dispose();
 });
 

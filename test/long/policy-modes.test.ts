@@ -88,7 +88,8 @@ test("a policy in audit mode reports what it refuses once it is enforced, also i
   expect(JSON.stringify(trace.hops)).toContain("in audit mode, no ingress rule allows");
   apply("bridge", "db", closed);
   await becomes("closed", from, to);
-  expect(apply("bridge", "db", closed, "--audit").stderr).toContain("is no longer enforced");
+  expect(apply("bridge", "db", closed, "--audit").stderr).toContain("would no longer be enforced");
+  expect(apply("bridge", "db", closed, "--audit", "--yes").status).toBe(0);
   await becomes("open", from, to);
 });
 

@@ -42,11 +42,11 @@ const packageAndUnits: Interlude = async (machine) => {
   for (const command of [
     "apt-get purge -y heddle",
     "apt-get purge -y heddle-etcd",
-    "heddle down --purge --delete-etcd-data",
+    "heddle down --purge --yes --delete-etcd-data",
   ])
     expect(s3.sh(`! ${command} 2>&1`)).toContain("run `heddle server leave` first");
   expect(s3.sh(etcdPid)).toBe(pid);
-  s3.sh("heddle down --purge; test -d /var/lib/heddle/etcd/data");
+  s3.sh("heddle down --purge --yes; test -d /var/lib/heddle/etcd/data");
   expect(s3.sh(etcdPid)).toBe("");
   const record = "/var/lib/heddle/etcd/member.json";
   s3.sh(`mv ${record} /root/member.json; echo damaged > ${record}`);
@@ -56,7 +56,7 @@ const packageAndUnits: Interlude = async (machine) => {
 
   // A server without its member still has an agent, which names the cure.
   s3.sh(
-    "heddle down --purge --delete-etcd-data --force; test ! -e /var/lib/heddle/etcd; systemctl start heddle",
+    "heddle down --purge --yes --delete-etcd-data --force; test ! -e /var/lib/heddle/etcd; systemctl start heddle",
   );
   expect(s3.sh("! heddle status")).toMatch(/^store +failed .*run `heddle server forget s3`.*^dns /ms);
 

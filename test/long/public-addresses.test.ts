@@ -251,7 +251,9 @@ test("a server refuses a range with the broadcast address of its LAN", async () 
 });
 
 test("a purge leaves the holder as it was", async () => {
-  const { status, stderr } = await h2.runAsync(h2.heddle("down", "--purge", "--data-dir", h2.dataDir));
+  const { status, stderr } = await h2.runAsync(
+    h2.heddle("down", "--purge", "--yes", "--data-dir", h2.dataDir),
+  );
   expect(status, stderr).toBe(0);
   expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
   await servedBy("h1");

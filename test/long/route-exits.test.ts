@@ -183,7 +183,7 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
     await comesFrom(secret.container, lan.db4, "10.0.5.1");
     ip(site.cluster.lab.router, "link set p-s1-5 down");
     await comesFrom(secret.container, lan.db4, "10.0.5.2");
-    await site.change(`route update ${lan.range4} --via s1`);
+    await site.change(`route update ${lan.range4} --via s1 --yes`);
     expect(await site.change(`route update ${lan.range4} --via s1`)).toMatch(/s1 +ready/);
     await comesFrom(secret.container, "10.0.5.50", "10.0.5.1");
   });

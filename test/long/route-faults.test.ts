@@ -218,6 +218,6 @@ test("a purge right after the removal of the last route leaves none of its table
   await site.cluster.fabric.agent(far).killHard();
   near.run(near.heddle("route", "rm", lan.range4));
   expect(entries()).not.toEqual([]);
-  far.run(far.heddle("down", "--purge", "--data-dir", far.dataDir));
+  far.run(far.heddle("down", "--purge", "--yes", "--data-dir", far.dataDir));
   expect(entries()).toEqual([]);
 });

@@ -95,7 +95,7 @@ test("a manager without quorum keeps its tasks in the network", async () => {
 });
 
 test("the purge of a manager leaves the Swarm's network to its services", async () => {
-  const purge = await h2.runAsync(h2.heddle("down", "--purge", "--data-dir", h2.dataDir));
+  const purge = await h2.runAsync(h2.heddle("down", "--purge", "--yes", "--data-dir", h2.dataDir));
   expect(purge).toMatchObject({ status: 0 });
   expect(lab.docker(h2, "plugin", "ls", "-q")).toBe("");
   expect(lab.tasks(h2, "web")).toEqual([]);

@@ -271,7 +271,7 @@ test("the service of a removed tenant does not start in the network of a success
 test("the purge of a worker removes the plugin, and Swarm moves its tasks", async () => {
   update("--constraint-add", `node.id==${lab.nodeId(h3)}`, "web");
   await servedOnlyBy(h3);
-  const purge = await h3.runAsync(h3.heddle("down", "--purge", "--data-dir", h3.dataDir));
+  const purge = await h3.runAsync(h3.heddle("down", "--purge", "--yes", "--data-dir", h3.dataDir));
   expect(purge).toMatchObject({ status: 0 });
   expect(ownParts(h3)).toEqual([]);
   update("--constraint-rm", `node.id==${lab.nodeId(h3)}`, "web");

@@ -234,7 +234,7 @@ async function replaceServer(): Promise<void> {
   await endStep("the loss of a server", (client) => (client.startsWith("web") ? 6 : 4));
   for (const tenant of tenants) expect(traffic.answers(`${tenant}-queries on spot1`).at(-1)).toBe("10.0.5.2");
 
-  await site.run("host2", "heddle route update 10.0.5.0/24 --via host2 host4");
+  await site.run("host2", "heddle route update 10.0.5.0/24 --via host2 host4 --yes");
   await site.run("host2", "docker node demote host1; docker node rm --force host1");
   site.joinSwarm(spare, "manager", machine("host2"));
   spare.write("root/consul.token", machine("host2").sh("cat /root/consul.token"));

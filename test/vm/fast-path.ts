@@ -126,7 +126,7 @@ if (hasTcx) {
 const { host, container } = server;
 host.run(["nft", `delete table inet uncached${ports.reset}`]);
 await cluster.cni(host).del(container.attachment);
-await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
 assert.deepEqual(difference(cluster.before.get(host) ?? [], host.snapshot()), []);
 passed("a purge leaves the host as it was");
 await cluster.dispose();

@@ -31,7 +31,7 @@ assert.equal(fabric.peer("rm", "laptop").status, 0);
 assert.deepEqual(await reached(laptop.place, far.addresses), []);
 passed("a removed peer reaches nothing");
 
-await gateway.runAsync(gateway.heddle("down", "--purge", "--data-dir", gateway.dataDir));
+await gateway.runAsync(gateway.heddle("down", "--purge", "--yes", "--data-dir", gateway.dataDir));
 assert.deepEqual(difference(cluster.before.get(gateway) ?? [], gateway.snapshot()), []);
 assert.doesNotMatch(gateway.run(["ss", "-Hlun"]), /:51874/);
 passed("a purge leaves the gateway as it was");

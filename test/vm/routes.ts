@@ -55,7 +55,7 @@ assert.match(container.tryRun(mount).stderr, /not permitted|access denied/);
 passed("root in a container does not pass for root at the NFS server");
 
 await change("network create secret --pool 10.93.0.0/16 --encrypt");
-await change("route update 10.0.5.0/24 --network secret");
+await change("route update 10.0.5.0/24 --network secret --yes");
 const secret = await attachTo(cluster, far, "secret");
 await waitFor(
   "a ping",

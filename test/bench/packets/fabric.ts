@@ -109,7 +109,9 @@ export async function startNodes(
     const fastPath = spec.hasFastPath ? ["--fast-path"] : [];
     await ready(host.start(host.heddle(...role, ...identity, ...options, ...fastPath)));
     // BIRD outlives the agent.
-    cleanup.defer(() => void host.tryRun(host.heddle("down", "--purge", "--data-dir", host.dataDir)));
+    cleanup.defer(
+      () => void host.tryRun(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir)),
+    );
     host.run(host.heddle("cni", "install", "--bin-dir", host.binDir, "--conf-dir", host.confDir));
   }
 }

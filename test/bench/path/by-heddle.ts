@@ -18,7 +18,7 @@ export async function byHeddle(cleanup: AsyncDisposableStack, side: HeddleSide):
   cleanup.defer(async () => {
     // BIRD outlives the agents.
     for (const host of cluster.hosts)
-      await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+      await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
     await cluster.dispose();
   });
   const h1 = cluster.host("h1");

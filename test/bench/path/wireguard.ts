@@ -37,7 +37,7 @@ async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Prom
   );
   cleanup.defer(async () => {
     for (const host of cluster.hosts)
-      await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+      await host.runAsync(host.heddle("down", "--purge", "--yes", "--data-dir", host.dataDir));
     await cluster.dispose();
   });
   const h1 = cluster.host("h1");

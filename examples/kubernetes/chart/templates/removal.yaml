@@ -63,7 +63,7 @@ spec:
             - { name: cni-conf, mountPath: /etc/cni/net.d }
         - name: purge
           {{- include "heddle.image" . | nindent 10 }}
-          args: [down, --purge, --force, --data-dir=/host/var/lib/heddle-agent]
+          args: [down, --purge, --force, --yes, --data-dir=/host/var/lib/heddle-agent]
           securityContext: { privileged: true }
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }

@@ -22,6 +22,7 @@ export {
   ApiClient,
   type ApiClientOptions,
   assertDone,
+  isFiltered,
   type ClientResponse,
   parseApiAddress,
 } from "./client/client.ts";

@@ -22,8 +22,8 @@ export type Rendered = string | Readonly<Record<string, string>>;
  */
 export interface Fabric {
   /**
-   * Returns the healthy instances of a service, sorted by address. If none is left, it returns the last ones, because an empty
-   * list would usually stop a load balancer. `allowNone` changes that.
+   * Returns the healthy instances of a service, sorted by address. If none is healthy, it returns the last healthy ones that
+   * are still registered, because their checks may be wrong. `allowNone` changes that.
    */
   service(name: string, options?: ServiceOptions): readonly Instance[];
   /** Returns all services that have an instance (with `tag`), sorted by name, each with the instances that `service` returns. */

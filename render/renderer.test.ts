@@ -1,5 +1,6 @@
 /** The whole path from the HTTP API to files, without a load balancer. */
-import { expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { ApiClient } from "../api/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { startApi, until } from "../test/fixtures/api.ts";
@@ -49,8 +50,8 @@ test("waits for complete data, names what is missing, and follows changes", asyn
   await until(() => published.at(-1)?.[""] === "shop: 80,81");
   await consul.agent.service.deregister("80");
   await consul.agent.service.deregister("81");
-  await until(() => logged.some((line) => line.startsWith("no healthy instance left")));
-  expect(published.at(-1)?.[""]).toMatch(/^shop: 8[01]/);
+  await until(() => published.at(-1)?.[""] === "shop: ");
+  expect(logged).toContainEqual(expect.stringContaining("service web has no instance left"));
   stop.abort();
   await running;
 });
@@ -91,4 +92,61 @@ test("repeats a failed publication without a change, and logs its error once", a
   expect(logged.filter((line) => line.startsWith("rendering failed"))).toHaveLength(1);
   stop.abort();
   await running;
+});
+
+describe("with ACLs", () => {
+  /** Returns a renderer whose token has these rules. The fabric has the key `app/workers` and the service `web`. */
+  async function withRules(Rules: string, render: Render) {
+    const { client, http } = await startApi({ acl: "deny", heartbeatEveryMs: 20 });
+    const clientOf = ({ SecretID }: { SecretID: string }) =>
+      new ApiClient({ kind: "tcp", host: "127.0.0.1", port: http.port }, { token: SecretID });
+    const admin = clientOf(await client.json("PUT", "/v1/acl/bootstrap"));
+    await admin.kvPut("app/workers", "16");
+    await admin.send("PUT", "/v1/agent/service/register", JSON.stringify({ Name: "web", Port: 80 }));
+    const { ID } = await admin.json<{ ID: string }>("PUT", "/v1/acl/policy", { Name: "render", Rules });
+    const token = await admin.json<{ SecretID: string }>("PUT", "/v1/acl/token", { Policies: [{ ID }] });
+    const setRules = (text: string) =>
+      admin.json("PUT", `/v1/acl/policy/${ID}`, { Name: "render", Rules: text });
+    return { ...(await start(render, { client: clientOf(token) })), setRules };
+  }
+  const read = (resource: string, name: string) => `${resource} "${name}" { policy = "read" }\n`;
+  const nodes = read("node_prefix", "");
+  const workers: Render = ({ key }) => key("app/workers", "4");
+  const count =
+    (name: string): Render =>
+    ({ service }) =>
+      `${service(name, { allowNone: true }).length}`;
+  const amongMany: Render = ({ service }) =>
+    `${["web", ...Array.from({ length: 20 }, (_, n) => `job${n}`)].flatMap((name) => service(name, { allowNone: true })).length}`;
+
+  test.each<[string, string, string, Render, string]>([
+    ['"app/workers"', nodes, read("key", "app/workers"), workers, "16"],
+    ['"app/"', nodes, read("key_prefix", "app/"), ({ keys }) => Object.values(keys("app/")).join(), "16"],
+    ["service web", nodes, read("service", "web"), count("web"), "1"],
+    ["service web", nodes + read("service_prefix", "job"), read("service", "web"), amongMany, "1"],
+    ["the nodes", read("service", "web"), read("node", "n1"), count("web"), "1"],
+    ["the nodes", read("service", "web"), nodes, (fabric) => `${fabric.nodes().length}`, "1"],
+  ])("renders nothing without the right to read %s", async (what, rules, missing, render, text) => {
+    const refused = await withRules(rules, render);
+    await expect(refused.renderer.once(30_000)).rejects.toThrow(`${what}: the token lacks that right`);
+    expect(refused.published).toEqual([]);
+    const allowed = await withRules(rules + missing, render);
+    await allowed.renderer.once(30_000);
+    expect(allowed.published).toEqual([{ "": text }]);
+  });
+
+  test("continues when the token gets the right, and reports its loss", async () => {
+    const { renderer, published, logged, setRules } = await withRules(nodes, workers);
+    const refusals = () => logged.filter((line) => line.startsWith("cannot follow")).length;
+    const stop = new AbortController();
+    const running = renderer.run(stop.signal);
+    await until(() => refusals() === 1);
+    await setRules(read("key_prefix", "app/"));
+    await until(() => published.length > 0);
+    await setRules(nodes);
+    await until(() => refusals() === 2);
+    stop.abort();
+    await running;
+    expect(published).toEqual([{ "": "16" }]);
+  });
 });

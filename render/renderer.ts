@@ -51,6 +51,8 @@ export class Renderer {
   readonly #template: Template;
   #agenda: Agenda = startAgenda;
   #wake: () => void = () => undefined;
+  /** Ends the wait of `once`. */
+  #giveUp: () => void = () => undefined;
   #last: LastInstances;
   #failure: unknown;
   /** The last message about each subject, so that the log has each state once. */
@@ -99,10 +101,11 @@ export class Renderer {
   /** Renders once, as soon as the data is complete. @throws RENDER_INCOMPLETE after the time, and what prevents the rendering */
   async once(timeoutMs: number): Promise<Published> {
     const late = new AbortController();
-    const timer = this.#options.clock.setTimer(timeoutMs, () => {
+    this.#giveUp = () => {
       late.abort();
       this.#wake();
-    });
+    };
+    const timer = this.#options.clock.setTimer(timeoutMs, this.#giveUp);
     let missing: readonly string[] = [];
     try {
       while (await this.#due(late.signal)) {
@@ -157,6 +160,7 @@ export class Renderer {
     const { queries, result, warnings } = await this.#template.evaluate({
       views: this.#follower.views,
       unreachable: this.#follower.unreachable,
+      isCatalogPartial: this.#follower.isCatalogPartial,
       last: this.#last,
     });
     if (queries) this.#follower.follow(queries);
@@ -209,6 +213,7 @@ export class Renderer {
 
   #reached(error: unknown): void {
     this.#failure = error;
+    if (isFabricError(error, "REGISTRY_PERMISSION_DENIED")) this.#giveUp();
     const text = error instanceof Error ? error.message : "";
     this.#reportOnce("api", text, () =>
       this.#options.log.warn({ error }, "cannot follow the fabric; the files stay as they are"),

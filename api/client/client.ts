@@ -303,7 +303,7 @@ export class ApiClient {
         response.on("error", fail);
         response.on("end", () => {
           clearTimeout(timer);
-          if (response.headers["x-consul-results-filtered-by-acls"] === "true") this.#onFiltered?.();
+          if (isFiltered(response)) this.#onFiltered?.();
           resolve({
             status: response.statusCode ?? 0,
             headers: response.headers,
@@ -433,4 +433,9 @@ function timedOut(method: string, path: string, timeoutMs: number): FabricError 
       details: { timeoutMs },
     },
   );
+}
+
+/** Whether the response lacks entries because of the token's rights. */
+export function isFiltered({ headers }: Pick<ClientResponse, "headers">): boolean {
+  return headers["x-consul-results-filtered-by-acls"] === "true";
 }

@@ -73,6 +73,16 @@ export interface Followed {
   /** Returns the complete state at the time of the call, for clients without a position. */
   readonly now: (reads: ContentReads) => readonly Change["subject"][];
   readonly shape: (subject: Change["subject"]) => object;
+  /** The names that a token must be allowed to read; "" stands for all names. */
+  readonly needs: Readonly<Partial<Record<"key" | "service" | "node", string>>>;
+}
+
+/** Lists the resources of `needs` that the token may not read. It depends only on the token, so it reveals no data. */
+export function unreadable({ needs }: Followed, call: Call): string {
+  const rights = call.rights();
+  return (["key", "service", "node"] as const)
+    .filter((resource) => needs[resource] !== undefined && !rights.allows(resource, needs[resource], "read"))
+    .join();
 }
 
 /**
@@ -125,6 +135,7 @@ async function* generate(
       interrupt();
     });
   let isDisplaced = false;
+  const lacking = unreadable(followed, call);
   const leave = streams.enter(call, () => {
     isDisplaced = true;
     interrupt();
@@ -154,8 +165,8 @@ async function* generate(
         await turn(followed.prefix);
       } else {
         heartbeat = startTimer();
-        // This throws for a revoked token, whose stream may see no change for a long time.
-        call.rights();
+        // This throws for a revoked token. With other rights, the client must connect again to learn of them.
+        if (unreadable(followed, call) !== lacking) return;
         yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
       }
     }

@@ -6,7 +6,7 @@ import { contactHeaders } from "../blocking/blocking.ts";
 import { isStale } from "../blocking/read-mode.ts";
 import { type ApiResponse, empty } from "../http/request.ts";
 import type { Call } from "../http/route.ts";
-import { type EventSource, type Followed, openEventStream } from "./event-stream.ts";
+import { type EventSource, type Followed, openEventStream, unreadable } from "./event-stream.ts";
 import { type Operation, operation } from "./operation.ts";
 import { readParameters } from "./parameters.ts";
 import {
@@ -39,7 +39,7 @@ const query = z.strictObject({
 
 const streamed = {
   description:
-    "Server-Sent Events `current`, `synced`, `add`, `modify`, `delete`, `expire` and `compacted`, with JSON data. Comments serve as heartbeats.",
+    "Server-Sent Events `current`, `synced`, `add`, `modify`, `delete`, `expire` and `compacted`, with JSON data. Comments serve as heartbeats. The header X-Heddle-Unreadable lists `key`, `service` or `node` if the token may not read the requested name, or not all names of that kind.",
   mediaType: "text/event-stream",
 };
 
@@ -61,12 +61,14 @@ export function watchOperations(source: EventSource): readonly Operation[] {
       answers: { 200: { ...streamed, events } },
       handle: async (call: Call, { query: { since } }): Promise<ApiResponse> => {
         const contact = contactHeaders(source.registry, isStale(call.query) ? "stale" : "leader");
-        const headers = { ...streamHeaders, ...contact };
+        const items = followed(call.rest);
+        const lacking = unreadable(items, call);
+        const headers = { ...streamHeaders, ...contact, ...(lacking && { "X-Heddle-Unreadable": lacking }) };
         if (call.request.method === "HEAD") return empty(200, headers);
         return {
           status: 200,
           headers,
-          body: await openEventStream(source, followed(call.rest), call, since),
+          body: await openEventStream(source, items, call, since),
         };
       },
     });
@@ -82,6 +84,7 @@ export function watchOperations(source: EventSource): readonly Operation[] {
       },
       (prefix) => ({
         prefix: changePath.kv(prefix),
+        needs: { key: prefix },
         now: (reads) => reads.kvList(prefix).map((entry) => ({ kind: "kv", entry })),
         shape,
       }),
@@ -166,6 +169,7 @@ function instances(name: string | undefined): Followed {
   const names = (reads: ContentReads) => (name === undefined ? [...reads.serviceNames().keys()] : [name]);
   return {
     prefix: changePath.services(name),
+    needs: { service: name ?? "", node: "" },
     now: (reads) => {
       const found = names(reads).flatMap((each) => reads.service(each));
       return found.map((instance) => ({ kind: "instance", instance }));
@@ -179,6 +183,7 @@ function nodes(name: string | undefined): Followed {
     name === undefined ? reads.nodes() : [reads.node(name)].filter((one) => !!one);
   return {
     prefix: changePath.nodes(name),
+    needs: { node: name ?? "" },
     now: (reads) => found(reads).map((node) => ({ kind: "node", node, alive: reads.isLive(node.name) })),
     shape,
   };
@@ -187,6 +192,7 @@ function nodes(name: string | undefined): Followed {
 function checks(node: string | undefined): Followed {
   return {
     prefix: changePath.checks(node),
+    needs: { service: "", node: node ?? "" },
     now: (reads) =>
       (node === undefined ? reads.checksInState("any") : reads.checksOfNode(node)).map((check) => ({
         kind: "check",

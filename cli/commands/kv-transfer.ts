@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { type ApiClient, assertDone } from "../../api/index.ts";
+import { type ApiClient, assertDone, isFiltered } from "../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { importBytesMax, printable, printableJson, withoutMark } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
@@ -25,7 +25,7 @@ interface ExportedKey {
 const writesAtOnce = 8;
 
 export async function exportKeys(prefix: string | undefined, options: RemoteOptions): Promise<void> {
-  const keys = await readKeys(connect(options), prefix ?? "");
+  const keys = await readKeys(connect(options), prefix ?? "", "all");
   const entries = keys.map(
     ({ key, flags, value }) =>
       `\t{\n\t\t"key": ${printableJson(key)},\n\t\t"flags": ${flags},\n\t\t"value": ${JSON.stringify(value)}\n\t}`,
@@ -34,12 +34,26 @@ export async function exportKeys(prefix: string | undefined, options: RemoteOpti
   process.stdout.write(entries.length === 0 ? "[]\n" : `[\n${entries.join(",\n")}\n]\n`);
 }
 
-/** As in Consul's commands, `/` means all keys, and `/app` means `app`, unless keys do start with `/app`. */
-export async function readKeys(client: ApiClient, prefix: string): Promise<readonly ExportedKey[]> {
+/**
+ * As in Consul's commands, `/` means all keys, and `/app` means `app`, unless keys do start with `/app`.
+ * @throws REGISTRY_PERMISSION_DENIED if the token may read none of the keys, or if `all` are needed and it may read only some
+ */
+export async function readKeys(
+  client: ApiClient,
+  prefix: string,
+  need?: "all",
+): Promise<readonly ExportedKey[]> {
   const path = `/v1/kv/${encodeURIComponent(prefix === "/" ? "" : prefix)}?recurse`;
   const response = await client.exchange("GET", path);
+  if (need && isFiltered(response))
+    throw new FabricError("REGISTRY_PERMISSION_DENIED", "export keys: the token may not read all of them", {
+      fix: "name a prefix that it may read, or set HEDDLE_TOKEN to another token",
+    });
   if (response.status !== 404) return parseKeys("the API's answer", assertDone(response).body.toString());
-  return prefix.startsWith("/") ? readKeys(client, prefix.slice(1)) : [];
+  if (prefix.startsWith("/")) return readKeys(client, prefix.slice(1), need);
+  // Beside tenants, a list does not tell that it was filtered. The read of one key is refused, whether or not it exists.
+  await client.kvGet(prefix || "-");
+  return [];
 }
 
 /** Checks the whole text before the first write. */

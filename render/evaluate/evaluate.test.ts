@@ -84,7 +84,9 @@ describe("evaluate()", () => {
     expect(result).toMatchObject({ files });
     const onlyWrong = { "service web": wrong, ...hosts };
     const last = result.kind === "rendered" ? result.last : {};
-    expect(await resultOf(render, data(onlyWrong, last))).toMatchObject({ files, kept: ["web"] });
+    expect(await resultOf(render, data(onlyWrong, last))).toMatchObject({ files: { "": "" }, kept: [] });
+    const unresolved = { "service web": web, ...hosts, "host db": [] };
+    expect(await resultOf(render, data(unresolved, last))).toMatchObject({ files, kept: ["web"] });
     expect(await resultOf(render, data(onlyWrong))).toMatchObject({ code: "RENDER_NO_SERVER" });
   });
 
@@ -101,6 +103,19 @@ describe("evaluate()", () => {
     expect(after).toMatchObject({ files: { "": "10.0.0.1:80" }, kept: ["web"] });
     const allowed: Render = ({ service }) => `${service("web", { allowNone: true }).length}`;
     expect(await resultOf(allowed, data(down, before.last))).toMatchObject({ files: { "": "0" }, kept: [] });
+  });
+
+  test("keeps no address that its instance has given up", async () => {
+    const all: Render = ({ services }) =>
+      services()
+        .map(({ instances }) => instances[0]?.hostPort)
+        .join();
+    for (const render of [list, all]) {
+      const before = await resultOf(render, data({ services: [instance("1")] }));
+      if (before.kind !== "rendered") throw new Error(before.kind);
+      for (const services of [[], [instance("1", { address: "10.0.0.9", status: "critical" })]])
+        expect(await resultOf(render, data({ services }, before.last))).toMatchObject({ files: { "": "" } });
+    }
   });
 
   test("services() keeps a service whose instances are critical, and drops one that lost its tag", async () => {

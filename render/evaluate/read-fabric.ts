@@ -10,7 +10,7 @@ import { ServiceReader } from "./read-services.ts";
 import { compare, type FabricData, Reads } from "./reads.ts";
 
 export function readFabric(data: FabricData): { readonly fabric: Fabric; readonly reads: Reads } {
-  const reads = new Reads(data.views);
+  const reads = new Reads(data);
   const catalog = new ServiceReader(data, reads);
   const fabric: Fabric = {
     service: (name, options = {}) => catalog.service(name, options),

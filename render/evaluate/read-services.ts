@@ -1,6 +1,7 @@
 /**
- * Answers `service` and `services` for this datacenter and linked ones. An unreachable datacenter is treated like a service
- * without healthy instances: the last ones stay, so that changes elsewhere are still rendered.
+ * Answers `service` and `services` for this datacenter and linked ones. Without a healthy instance the last ones stay, but only
+ * while they are registered, because another container may get the address of a deregistered one. Those of an unreachable
+ * datacenter stay too, so that changes elsewhere are still rendered.
  */
 import { isIP } from "node:net";
 import { FabricError } from "../../base/errors/index.ts";
@@ -28,19 +29,16 @@ export class ServiceReader {
     const items = this.#items(name, options);
     if (!items) return [];
     const current = items === "unreachable" ? [] : items;
-    const instances = this.#healthy(name, current, options);
-    if (
-      instances.length === 0 &&
-      !options.allowNone &&
-      current.some((item) => isSelected(item, name, options))
-    )
+    const instances = this.#healthy(name, items, options);
+    if (instances) return instances;
+    if (current.some((item) => isSelected(item, name, options)))
       throw new FabricError(
         "RENDER_NO_SERVER",
         `list the servers of ${name}: none of its instances has a usable address and a port; register one with both`,
       );
     const tagged = options.tag === undefined ? "" : ` with tag ${options.tag}`;
-    if (instances.length === 0) this.#miss(`a healthy instance of service ${name}${tagged}`, items, options);
-    return instances;
+    this.#miss(`a healthy instance of service ${name}${tagged}`, items, options);
+    return [];
   }
 
   services(options: ServiceOptions): readonly Service[] {
@@ -58,13 +56,15 @@ export class ServiceReader {
       ([lower, each]): Service => {
         const name = each[0]?.name ?? lower;
         const tags = [...new Set(each.flatMap((item) => item.tags))].toSorted();
-        return { name, tags, instances: this.#healthy(name, byName.get(lower) ?? [], options) };
+        const own = items === "unreachable" ? items : (byName.get(lower) ?? []);
+        return { name, tags, instances: this.#healthy(name, own, options) ?? [] };
       },
     );
     const found = services.filter(({ instances }) => options.allowNone || instances.length > 0);
-    if (found.length === 0) this.#miss("a service with a healthy instance", items, options);
-    if (options.datacenter && !options.allowNone)
-      this.#reads.last[id] = found.flatMap(({ instances }) => instances);
+    if (found.length === 0 && !this.#data.last[id])
+      this.#miss("a service with a healthy instance", items, options);
+    if (!options.allowNone)
+      this.#reads.last[id] = options.datacenter ? found.flatMap(({ instances }) => instances) : [];
     return found.toSorted((a, b) => compare(a.name, b.name));
   }
 
@@ -105,17 +105,23 @@ export class ServiceReader {
     );
   }
 
-  /** Returns the healthy instances, else the last ones, else none. */
-  #healthy(name: string, items: readonly InstanceItem[], options: ServiceOptions): readonly Instance[] {
-    const selected = items.filter((item) => isSelected(item, name, options));
-    const instances = usableInstances(selected, options, this.#reads).map(instanceOf);
-    if (options.allowNone) return instances.toSorted(byAddress);
+  /** Returns the healthy instances, else the last ones that remain. Returns undefined if the files never had one. */
+  #healthy(
+    name: string,
+    items: NonNullable<Items>,
+    options: ServiceOptions,
+  ): readonly Instance[] | undefined {
+    const selected = items === "unreachable" ? [] : items.filter((item) => isSelected(item, name, options));
+    const instances = usableInstances(selected, options, this.#reads).map(instanceOf).toSorted(byAddress);
+    if (options.allowNone) return instances;
     const id = lastId(name, options);
-    const found = instances.length > 0 ? instances.toSorted(byAddress) : this.#data.last[id];
-    if (!found) return [];
+    const last = this.#data.last[id];
+    const found = instances.length > 0 ? instances : last && stillRegistered(last, items);
+    if (!found) return undefined;
     this.#reads.last[id] = found;
-    if (instances.length === 0)
-      this.#reads.kept.add(options.datacenter ? `${name}@${options.datacenter}` : name);
+    const title = options.datacenter ? `${name}@${options.datacenter}` : name;
+    if (found.length === 0) this.#reads.warnings.add(`service ${title} has no instance left`);
+    else if (instances.length === 0) this.#reads.kept.add(title);
     return found;
   }
 
@@ -128,6 +134,17 @@ export class ServiceReader {
         datacenter ? `${what} in datacenter ${datacenter} (links show only exported services)` : what,
       );
   }
+}
+
+/** The addresses of a host name are not compared, because `resolve` has replaced the name by them. */
+function stillRegistered(last: readonly Instance[], items: NonNullable<Items>): readonly Instance[] {
+  if (items === "unreachable") return last;
+  const keyOf = ({ node, id, port }: Instance | InstanceItem) => JSON.stringify([node, id, port]);
+  const addresses = new Map(items.map((item) => [keyOf(item), item.address]));
+  return last.filter((instance) => {
+    const address = addresses.get(keyOf(instance));
+    return address === instance.address || (address !== undefined && isIP(address) === 0);
+  });
 }
 
 function lastId(name: string | undefined, options: ServiceOptions): string {

@@ -11,6 +11,8 @@ export interface FabricData {
   readonly last: LastInstances;
   /** Datacenters whose links are down. */
   readonly unreachable?: ReadonlySet<string>;
+  /** The view of all services lacks those that the token may not read. */
+  readonly isCatalogPartial?: boolean;
 }
 
 export class Reads {
@@ -28,17 +30,18 @@ export class Reads {
   readonly last: Record<string, readonly Instance[]> = {};
   /** True if a view has not arrived yet. */
   isLoading = false;
-  readonly #views: FabricData["views"];
+  readonly #data: FabricData;
 
-  constructor(views: FabricData["views"]) {
-    this.#views = views;
+  constructor(data: FabricData) {
+    this.#data = data;
   }
 
   /** Returns undefined, and records `what` as missing, until the view has arrived. */
   view<T>(query: Query, what: string): readonly T[] | undefined {
     this.queries.push(query);
-    const all = query.kind === "service" ? this.#views.get("services") : undefined;
-    const view = this.#views.get(queryId(query)) ?? all;
+    const { views, isCatalogPartial } = this.#data;
+    const all = query.kind === "service" && !isCatalogPartial ? views.get("services") : undefined;
+    const view = views.get(queryId(query)) ?? all;
     if (view) return [...view.values()] as unknown as readonly T[];
     this.isLoading = true;
     this.missing.add(what);

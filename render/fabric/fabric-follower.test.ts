@@ -21,7 +21,7 @@ function start() {
         ? { status: 200, headers: { "x-consul-index": "7" }, body: Buffer.from('{"web":[]}') }
         : { status: 500, headers: {}, body: Buffer.from("Remote DC has no server currently reachable") },
     download: (path: string, take: (body: IncomingMessage) => Promise<void>) => {
-      const body = new PassThrough();
+      const body = Object.assign(new PassThrough(), { headers: {} });
       opened.push({ path, body });
       return take(body as unknown as IncomingMessage);
     },

@@ -2,7 +2,7 @@
  * Follows queries, each by one event stream or blocking read of the HTTP API. Only datacenters and host names are polled.
  *
  * Invariant: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
- * of its items.
+ * of its items. Data that the token may not read is a failure, and never an empty view.
  */
 
 import type { ApiClient } from "../../api/index.ts";
@@ -12,7 +12,7 @@ import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
 import { followHost, systemLookup } from "./follow-host.ts";
 import { followLink } from "./follow-link.ts";
-import { distinctQueries, type FederatedQuery, type Query } from "./query.ts";
+import { distinctQueries, type FederatedQuery, mayNotRead, type Query } from "./query.ts";
 import { Reading, type View } from "./view.ts";
 
 export interface FollowerOptions {
@@ -37,6 +37,8 @@ interface Followed {
 export class FabricFollower {
   readonly #options: FollowerOptions;
   readonly #followed = new Map<string, Followed>();
+  #queries: readonly Query[] = [];
+  #isCatalogPartial = false;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -53,9 +55,15 @@ export class FabricFollower {
     return new Set([...this.#followed.values()].flatMap(({ unreachable }) => unreachable ?? []));
   }
 
+  /** Whether the token reads only some services, so that the view of all cannot answer for a single one. */
+  get isCatalogPartial(): boolean {
+    return this.#isCatalogPartial;
+  }
+
   /** Follows these queries and no others. */
   follow(queries: readonly Query[]): void {
-    const desired = distinctQueries(queries);
+    this.#queries = queries;
+    const desired = distinctQueries(queries, this.#isCatalogPartial);
     for (const [id, { stop }] of this.#followed) {
       if (desired.has(id)) continue;
       stop.abort();
@@ -89,6 +97,7 @@ export class FabricFollower {
         else if (query.kind === "host") await this.#host(query.name, followed);
         else await this.#stream(query, followed, onComplete);
       } catch (error) {
+        if (signal.aborted) return;
         followed.isFailing = true;
         // An outage breaks all queries, each with a message of its own.
         if (this.#firstFailing() === followed) onFailure(error);
@@ -108,12 +117,24 @@ export class FabricFollower {
       signal.addEventListener("abort", abort, { once: true });
       if (signal.aborted) abort();
       try {
+        const unreadable = String(body.headers["x-heddle-unreadable"] ?? "");
+        if (query.kind === "keys" && unreadable)
+          throw mayNotRead(`the key or prefix ${JSON.stringify(query.prefix)}`);
+        if (unreadable.includes("service")) {
+          if (query.kind === "service") throw mayNotRead(`service ${query.name}`);
+          this.#isCatalogPartial = true;
+          this.follow(this.#queries);
+        }
         const reading = new Reading();
         for await (const events of readEvents(body)) {
           if (signal.aborted) return;
           for (const event of events) reading.apply(event);
           if (!reading.isComplete) continue;
-          if (followed.view !== reading.items) onComplete();
+          if (followed.view !== reading.items) {
+            // A token may read only some nodes on purpose.
+            if (unreadable.includes("node") && reading.items.size === 0) throw mayNotRead("the nodes");
+            onComplete();
+          }
           this.#update(followed, reading.items);
         }
       } finally {

@@ -10,7 +10,7 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { worstStatus } from "../../registry/index.ts";
 import type { Status } from "../author.ts";
 import { renderLimits } from "../limits.ts";
-import type { FederatedQuery } from "./query.ts";
+import { type FederatedQuery, mayNotRead } from "./query.ts";
 import type { InstanceItem, Item, View } from "./view.ts";
 
 export interface LinkFollowing {
@@ -48,6 +48,8 @@ export async function followLink(
   while (!signal.aborted) {
     try {
       const text = (await read.next(signal)) ?? "[]";
+      if (read.isFiltered && text.trim() === "[]")
+        throw mayNotRead(`service ${query.service}@${query.datacenter}`);
       downSinceMs = undefined;
       if (reported !== text) onResult(viewOf(query, text));
       reported = text;

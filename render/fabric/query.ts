@@ -2,6 +2,7 @@
  * The queries that a module can make. Each local query is followed by one event stream; one for all services also
  * answers those for single ones.
  */
+import { FabricError } from "../../base/errors/index.ts";
 import { renderLimits } from "../limits.ts";
 
 /** The names of the services that another datacenter exports, or the instances of one of them. */
@@ -40,11 +41,24 @@ export function queryId(query: Query): string {
   }
 }
 
-/** Returns each query once, without those that another one answers. One stream replaces those of many single services. */
-export function distinctQueries(queries: readonly Query[]): ReadonlyMap<string, Query> {
+/**
+ * Returns each query once, without those that another one answers. One stream replaces those of many single services, unless
+ * the token reads only some services: that stream would show an unreadable service as one without instances.
+ */
+export function distinctQueries(
+  queries: readonly Query[],
+  isCatalogPartial = false,
+): ReadonlyMap<string, Query> {
   const all = new Map(queries.map((query) => [queryId(query), query]));
+  if (isCatalogPartial) return all;
   const single = [...all.values()].filter(({ kind }) => kind === "service");
   if (single.length > renderLimits.serviceStreamsMax) all.set("services", { kind: "services" });
   if (all.has("services")) for (const [id, { kind }] of all) if (kind === "service") all.delete(id);
   return all;
+}
+
+export function mayNotRead(what: string): FabricError {
+  return new FabricError("REGISTRY_PERMISSION_DENIED", `read ${what}: the token lacks that right`, {
+    fix: "set HEDDLE_TOKEN to a token that has it, such as that of `heddle acl token create --for consul-template:KEY-PREFIX`",
+  });
 }

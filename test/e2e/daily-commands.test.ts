@@ -271,7 +271,14 @@ test("ACL tokens get their rights from policies", async () => {
     status: 1,
     stderr: expect.stringContaining("Permission denied"),
   });
-  for (const command of ["kv export", "check ls", "service ls"])
+  expect(asToken("kv", "export")).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringContaining("name a prefix"),
+  });
+  expect(asToken("kv", "export", "app/").stdout).toContain("app/mode");
+  expect(asToken("kv", "export", "nothing/")).toMatchObject({ status: 1, stdout: "" });
+  for (const command of ["kv ls", "check ls", "service ls"])
     expect(asToken(...command.split(" ")).stderr).toContain("may not read are left out");
   expect(asToken("service", "show", "cart")).toMatchObject({
     status: 1,

@@ -83,7 +83,7 @@ const named =
 /** Besides these, every `ls`, `show` and `status` only reads. */
 const reading =
   words(`trace, flows, explain, dns, policy suggest, ipam who, peer file, kv get, kv export, watch, wait,
-  snapshot inspect, version`);
+  snapshot inspect, kubernetes check-removal, version`);
 
 const commands = new Map(
   withSubcommands(describeCommand(createProgram()))

@@ -1,5 +1,6 @@
-/** `heddle kubernetes prepare-store | supervise | begin-removal | finish-removal`: the steps that the pods of the chart run. */
+/** `heddle kubernetes prepare-store | supervise | check-removal | begin-removal | finish-removal`: the steps that the pods of the chart run. */
 import { join } from "node:path";
+import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock as clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
@@ -8,7 +9,7 @@ import { KubernetesClient } from "../../features/index.ts";
 import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
 import type { Installation } from "../kubernetes/installation.ts";
-import { beginRemoval, finishRemoval } from "../kubernetes/removal.ts";
+import { assertNoPods, beginRemoval, finishRemoval } from "../kubernetes/removal.ts";
 import { preparedText, prepareStore } from "../kubernetes/store-record.ts";
 import { superviseServer } from "../kubernetes/supervisor.ts";
 import { duration, type StoreFlags, storeAccess } from "../options.ts";
@@ -42,6 +43,12 @@ export async function supervise(
   const say = (message: string) => print(flags, { message }, () => message);
   const own = { node, dataDir, command, service, server, clock, signal: ending.signal, say };
   await inCluster(flags, (installation) => superviseServer({ ...installation, ...own })).finally(exitSoon);
+}
+
+export async function check(flags: ClusterFlags & { readonly pool?: readonly string[] }): Promise<void> {
+  const pools = flags.pool?.map((pool) => parseCidr(pool)) ?? [];
+  await inCluster(flags, (installation) => assertNoPods(installation, pools));
+  print(flags, { pods: 0 }, () => "no pod uses Heddle's network");
 }
 
 export async function begin(flags: NodeFlags & WaitFlags): Promise<void> {

@@ -39,6 +39,9 @@ export function defineKubernetes(program: Command): void {
     .requiredOption(...nodeOption)
     .requiredOption("--service <host:port>", "address of the Service of the servers")
     .action(async (command, options) => (await commands()).supervise(command, options));
+  step("check-removal", "fail if a removal of Heddle would disconnect a pod", "--pool 10.244.0.0/16")
+    .option("--pool <cidr...>", "pools of the pods (default: every pod with a network of its own counts)")
+    .action(async (options) => (await commands()).check(options));
   step("begin-removal", "wait until Heddle is uninstalled and has stopped on a node", "--node worker1")
     .requiredOption(...nodeOption)
     .option(...timeoutOption, "1m")

@@ -1,7 +1,8 @@
 /**
- * The two waits of a removal from a cluster. A node is purged only after the agents' DaemonSet is deleted, so neither an
+ * The check and the two waits of a removal from a cluster. A node is purged only after the agents' DaemonSet is deleted, so neither an
  * upgrade nor a deleted pod can cause it. An error of the API server never counts as a deletion.
  */
+import { type Cidr, cidrContains, parseIp } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
@@ -21,10 +22,40 @@ interface DaemonSet {
 }
 
 interface PodList {
-  readonly items: readonly { readonly metadata: { name: string }; readonly spec: { nodeName?: string } }[];
+  readonly metadata: { readonly continue?: string };
+  readonly items: readonly {
+    readonly metadata: { name: string; namespace: string };
+    readonly spec: { nodeName?: string; hostNetwork?: boolean };
+    readonly status: { podIP?: string };
+  }[];
 }
 
 const pollMs = 1000;
+
+/** Without `pools`, every pod with a network of its own counts. @throws CLI_CONFLICT if a removal would disconnect a pod */
+export async function assertNoPods({ client }: Installation, pools: readonly Cidr[]): Promise<void> {
+  const isInPools = (ip: string) =>
+    pools.length === 0 || pools.some((pool) => cidrContains(pool, parseIp(ip)));
+  const query = new URLSearchParams({
+    limit: "100",
+    fieldSelector: "status.phase!=Succeeded,status.phase!=Failed",
+  });
+  do {
+    const page = (await client.request("GET", `/api/v1/pods?${query}`)) as PodList;
+    const names = page.items
+      .filter(({ spec, status }) => !spec.hostNetwork && status.podIP && isInPools(status.podIP))
+      .map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+    if (names.length > 0)
+      throw new FabricError(
+        "CLI_CONFLICT",
+        `remove Heddle: pods such as ${someOf(names)} would lose their network`,
+        {
+          fix: "delete these pods first; `helm uninstall --no-hooks` leaves them connected for a new installation, and `helm rollback` to the last revision of `helm history` keeps this one",
+        },
+      );
+    query.set("continue", page.metadata.continue ?? "");
+  } while (query.get("continue"));
+}
 
 /** Waits until Heddle is uninstalled and its pods on the node have ended. @throws CLI_CONFLICT */
 export function beginRemoval(options: RemovalOptions, node: string): Promise<void> {

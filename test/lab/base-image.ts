@@ -24,7 +24,7 @@ import { run } from "./command.ts";
 import { compiledEtcd } from "./compiled-etcd.ts";
 
 const programs = [
-  ..."sh cat cut env dirname head kill ln mkdir mount mv readlink rm sed seq sleep".split(" "),
+  ..."sh cat cut date env dirname head kill ln mkdir mount mv readlink rm sed seq sleep".split(" "),
   ..."bird chown curl haproxy nft nsenter unshare".split(" "),
   ...["ip", "ip6"].flatMap((family) =>
     ["nft", "nft-save", "legacy-save"].map((end) => `${family}tables-${end}`),

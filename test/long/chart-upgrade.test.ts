@@ -1,4 +1,4 @@
-/** docs/guides/kubernetes.md#upgrade in a real cluster, from the chart and the image of the previous release. */
+/** docs/guides/kubernetes.md#upgrade and #remove in a real cluster, from the chart and the image of the previous release. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { version } from "../../daemon/index.ts";
@@ -14,7 +14,7 @@ import { PingStream } from "../lab/ping-stream.ts";
 import { builtRelease, previous } from "../lab/releases.ts";
 import { chartPath } from "../reference/manifests.ts";
 
-test("helm upgrade, helm rollback and the finish lose no packet", async () => {
+test("helm upgrade, helm rollback, the finish and a reinstallation lose no packet and no data", async () => {
   const lab = new Lab();
   const cluster = await Cluster.start(lab);
   onTestFinished(async () => {
@@ -73,7 +73,39 @@ test("helm upgrade, helm rollback and the finish lose no packet", async () => {
   expect(await release.key("node1", "kept")).toBe("green");
   const read = ["curl", "-s", "--noproxy", "*", "127.0.0.1:8500/v1/kv/kept?raw"];
   expect(host.run(read), "the release keeps its ACLs off").toBe("green");
+
+  const inBackups = (line: string) =>
+    release.kubectl("exec", "heddle-server-0", "-c", "backup", "--", "sh", "-c", line);
+  const hourly = () => inBackups("for file in `cat .order`; do heddle snapshot inspect $file; done");
+  await eventually("the hourly backup", () => expect(hourly()).toContain("complete store"));
+
+  const refused = await host.runAsync(helmCommand(cluster.api, "uninstall", "heddle"));
+  expect(refused).toMatchObject({ status: 1, stderr: expect.stringContaining("default/client") });
+  helm("rollback", "heddle", String(JSON.parse(helm("history", "heddle", "-o", "json")).at(-1).revision));
+  helm("upgrade", "heddle", chartPath, "--reset-then-reuse-values");
+
+  const reinstall = async (...flags: readonly string[]) => {
+    const removal = helmCommand(cluster.api, "uninstall", "heddle", "--wait", ...flags);
+    expect(await host.runAsync(removal, { timeoutMs: 300_000 })).toMatchObject({ status: 0 });
+    helm("install", "heddle", chartPath);
+    await allRun(version);
+    expect(await release.key("node1", "kept")).toBe("green");
+    expect(hourly()).toContain("complete store");
+  };
+  await reinstall("--no-hooks");
   await pings.flows();
   await pings.stop();
   expect(pings.missing).toEqual([]);
+
+  cluster.api.kubectl("delete", "pod", "client", "target", "--grace-period=1");
+  await reinstall();
+  const [first, second] = [
+    new Pod(cluster, "first", { node: "node1" }),
+    new Pod(cluster, "second", { node: "node2" }),
+  ];
+  await Promise.all([first.ready(), second.ready()]);
+  const later = new PingStream("first to second", first, second.address);
+  await later.flows();
+  await later.stop();
+  await eventually("a healthy fabric", () => heddle("status", "--fabric"));
 }, 900_000);

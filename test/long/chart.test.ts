@@ -55,6 +55,8 @@ describe("the chart", () => {
     ["etcd.tlsSecret=etcd", "no effect without etcd.endpoints"],
     ["join.servers={s1:8502},etcd.endpoints={https://e1:2379}", "the cluster runs no server"],
     ["join.servers={s1:8502},loadBalancer.ranges={192.0.2.0/28}", "give the ranges to the fabric's servers"],
+    ["join.servers={s1:8502},pods.backend=wireguard", "give the fabric's servers --pod-backend"],
+    ["join.servers={s1:8502},loadBalancer.isDefault=false", "servers --no-default-load-balancer"],
     ["server.nodes={a}", "for one server, leave it empty"],
     ["server.nodes={a,b}", "2 nodes, which survive no more losses than 1"],
     ["server.nodes={a,b,c,d}", "4 nodes, which survive no more losses than 3"],
@@ -90,7 +92,7 @@ describe("the chart", () => {
     {
       name: "for five servers",
       values: [
-        "server.nodes={a,b,c,d,e.example.org},server.secret=acl,server.env[0].name=TZ,server.env[0].value=UTC",
+        "server.nodes={a,b,c,d,e.example.org},server.secret=acl,server.env[0].name=TZ,server.env[0].value=UTC,config.backup-command=true",
       ],
       workloads: ["DaemonSet heddle-agent", "DaemonSet heddle-server"],
       argument: "--service=$(HEDDLE_SERVER_SERVICE_HOST):8502",
@@ -110,7 +112,7 @@ describe("the chart", () => {
     expect(text).toContain(argument);
     const objects = parseAllDocuments(text).map((document) => document.toJS());
     const running = objects.filter(
-      ({ spec, metadata }) => spec?.template && metadata.name !== "heddle-removal",
+      ({ spec, metadata }) => spec?.template && !metadata.name.startsWith("heddle-removal"),
     );
     expect(running.map(({ kind, metadata }) => `${kind} ${metadata.name}`)).toEqual(workloads);
 
@@ -289,6 +291,21 @@ describe("the removal", () => {
   const removal = (...args: readonly string[]) => step("heddle-removal", ...args, "--timeout", "1ms");
 
   beforeAll(() => apply(join(examplesPath, "removal"), "heddle-removal", "list", "pods"), 120_000);
+
+  test("is refused while a pod has an address of the pools", () => {
+    const check = (...args: readonly string[]) => step("heddle-agent", "check-removal", ...args);
+    const setStatus = (status: object) =>
+      api.request("PATCH", `/api/v1/namespaces/${namespace}/pods/web/status`, { status });
+    for (let n = 0; n < 101; n++) addPod(`pending-${n}`, "other", "cp3");
+    addPod("web", "other", "cp3");
+    expect(check().status).toBe(0);
+    setStatus({ phase: "Running", podIP: "10.244.0.5", podIPs: [{ ip: "10.244.0.5" }] });
+    for (const args of [[], ["--pool=10.244.0.0/16", "--pool=fd00::/56"]])
+      expect(check(...args)).toMatchObject({ status: 1, stderr: expect.stringContaining("kube-system/web") });
+    expect(check("--pool=10.245.0.0/16").status).toBe(0);
+    setStatus({ phase: "Succeeded" });
+    expect(check().status).toBe(0);
+  });
 
   test("cleans no node while the agents' DaemonSet exists, or a pod of Heddle on that node", () => {
     const begin = (node: string) => removal("begin-removal", "--node", node);

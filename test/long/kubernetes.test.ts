@@ -220,7 +220,7 @@ describe("the manifest on an empty cluster", () => {
     await allPodsTalk();
     cluster.api.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=50s");
     const containers = heddlePods().flatMap(({ status }) => status.containerStatuses ?? []);
-    expect(containers.map(({ restartCount }) => restartCount)).toEqual([0, 0, 0]);
+    expect(containers.map(({ restartCount }) => restartCount)).toEqual([0, 0, 0, 0]);
   });
 
   test("each node reaches each pod, the Service and its own NodePort", async () => {
@@ -535,7 +535,7 @@ describe("the removal", () => {
     await expect.poll(heddlePods).toEqual([]);
     for (const node of cluster.nodes) {
       expect(node.run(["ls", "/var/lib/heddle-server"])).toContain("etcd");
-      node.run(["rm", "-r", "/var/lib/heddle-server"]);
+      node.run(["rm", "-r", "/var/lib/heddle-server", "/var/lib/heddle-server-backup"]);
     }
     release.kubectl("delete", "lease", "heddle-store");
     await expect.poll(() => cluster.nodes.map(stateOf)).toEqual(statesBefore);

@@ -28,6 +28,18 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
+{{- define "heddle.job" -}}
+{{ include "heddle.pod" . }}
+# Without its plugin, a node is not ready. An unreachable node would never run this pod.
+tolerations:
+  - { key: node.kubernetes.io/not-ready, operator: Exists }
+  - { key: node.kubernetes.io/network-unavailable, operator: Exists }
+  - { key: node.kubernetes.io/unschedulable, operator: Exists }
+  - { key: node-role.kubernetes.io/control-plane, operator: Exists }
+nodeSelector: { kubernetes.io/os: linux }
+restartPolicy: Never
+{{- end }}
+
 {{- define "heddle.nodeEnv" -}}
 - name: NODE_NAME
   valueFrom: { fieldRef: { fieldPath: spec.nodeName } }

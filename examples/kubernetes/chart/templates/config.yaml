@@ -4,6 +4,12 @@
 {{- if and .Values.join.servers .Values.loadBalancer.ranges }}
 {{- fail "loadBalancer.ranges has no effect with join.servers; give the ranges to the fabric's servers" }}
 {{- end }}
+{{- if and .Values.join.servers (ne .Values.pods.backend "auto") }}
+{{- fail "pods.backend has no effect with join.servers; remove it, and give the fabric's servers --pod-backend" }}
+{{- end }}
+{{- if and .Values.join.servers (not .Values.loadBalancer.isDefault) }}
+{{- fail "loadBalancer.isDefault has no effect with join.servers; remove it, and give the fabric's servers --no-default-load-balancer" }}
+{{- end }}
 {{- if and .Values.etcd.tlsSecret (not .Values.etcd.endpoints) }}
 {{- fail "etcd.tlsSecret has no effect without etcd.endpoints; list the members of etcd" }}
 {{- end }}

@@ -68,7 +68,7 @@ spec:
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
             - { name: run, mountPath: /run/heddle }
-        # The store in /var/lib/heddle-server stays.
+        # The store in /var/lib/heddle-server and its backups stay.
         - name: remove-data
           {{- include "heddle.image" . | nindent 10 }}
           command: [rm, -rf, /host/var/lib/heddle-agent]
@@ -96,16 +96,8 @@ spec:
   backoffLimit: 0
   template:
     spec:
-      {{- include "heddle.pod" . | nindent 6 }}
-      # Without its plugin, a node is not ready. An unreachable node would never run this pod.
-      tolerations:
-        - { key: node.kubernetes.io/not-ready, operator: Exists }
-        - { key: node.kubernetes.io/network-unavailable, operator: Exists }
-        - { key: node.kubernetes.io/unschedulable, operator: Exists }
-        - { key: node-role.kubernetes.io/control-plane, operator: Exists }
+      {{- include "heddle.job" . | nindent 6 }}
       serviceAccountName: heddle-removal
-      nodeSelector: { kubernetes.io/os: linux }
-      restartPolicy: Never
       containers:
         - name: finish
           {{- include "heddle.image" . | nindent 10 }}

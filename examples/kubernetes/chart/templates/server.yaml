@@ -79,15 +79,14 @@ spec:
       {{- end }}
       terminationGracePeriodSeconds: {{ if $nodes }}20{{ else }}10{{ end }}
       initContainers:
-        {{- if not .Values.etcd.endpoints }}
-        # The kubelet creates the directory for root.
+        # The kubelet creates the directories for root.
         - name: own-directory
           {{- include "heddle.image" . | nindent 10 }}
-          command: [chown, -R, "65532:65532", /var/lib/heddle]
+          command: [chown, -R, "65532:65532", /var/lib/heddle, /var/lib/heddle-backup]
           {{- include "heddle.root" (list "CHOWN" "DAC_OVERRIDE") | nindent 10 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/heddle }
-        {{- end }}
+            - { name: backups, mountPath: /var/lib/heddle-backup }
         {{- if not $nodes }}
         # An empty store must not assign the addresses of running pods again.
         - name: prepare-store
@@ -141,7 +140,38 @@ spec:
             timeoutSeconds: 5
           {{- end }}
           volumeMounts: {{- if $nodes }}{{ include "heddle.serverMounts" . | nindent 12 }}{{ else }} *mounts{{ end }}
+        # Saves a backup a minute after its start, and then hourly. A run that leaves no file is repeated after a minute.
+        # The file .order lists the last 48 backups as they were made, because a wrong clock would mislead their names.
+        - name: backup
+          {{- include "heddle.image" . | nindent 10 }}
+          workingDir: /var/lib/heddle-backup
+          command:
+            - sh
+            - -c
+            - |
+              trap exit TERM
+              pause=60
+              while sleep $pause & wait $!; do
+                rm -f heddle-*.partial
+                file=heddle-`date -u +%Y%m%dT%H%M%SZ`.snapshot
+                heddle snapshot save --every 1h $file
+                pause=60
+                [ -e $file ] || continue
+                pause=3600
+                set -- `cat .order 2>/dev/null` $file
+                while [ $# -gt 48 ]; do rm -f $1; shift; done
+                echo $* >.order
+              done
+          env:
+            {{- include "heddle.serverEnv" . | nindent 12 }}
+          {{- include "heddle.unprivileged" . | nindent 10 }}
+          resources:
+            requests: { cpu: 1m, memory: 16Mi }
+          volumeMounts:
+            {{- include "heddle.serverMounts" . | nindent 12 }}
+            - { name: backups, mountPath: /var/lib/heddle-backup }
       volumes:
+        - { name: backups, hostPath: { path: /var/lib/heddle-server-backup, type: DirectoryOrCreate } }
         - { name: config, configMap: { name: heddle-config } }
         {{- if $isEmbedded }}
         - { name: data, persistentVolumeClaim: { claimName: heddle-store } }

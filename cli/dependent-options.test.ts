@@ -67,8 +67,6 @@ test("only the listed options are hidden, or described as without effect", () =>
   );
   expect(new Set(inert.map(({ option }) => option.long))).toEqual(
     new Set([
-      // Every token is local, so the option asks for what is already the case.
-      "--local",
       // Scripts give a process and the commands that work on its files the same options. These commands have no log.
       "--log-level",
       "--datacenter",

@@ -39,6 +39,8 @@ export interface CheckDefinition {
   /** Status before the first result. Default `critical`. */
   readonly status?: CheckStatus;
   readonly output?: string;
+  /** Lowers the limit of the same name for this check. */
+  readonly outputMaxBytes?: number;
   readonly probe: CheckProbe;
   /** Absent: the probe may connect to any address. No field of the API sets it. */
   readonly allowed?: AllowedTargets;

@@ -9,6 +9,7 @@
 import { type Clock, type Timer, waitInBackground } from "../base/clock/index.ts";
 import { guarded, reportDefect } from "../base/defects/index.ts";
 import type { Slots } from "../base/queue/index.ts";
+import { clipText } from "./probes/output.ts";
 import { type AliasSource, type Check, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, probeTimeoutMs, scriptTimeoutMs, timerMaxMs } from "./limits.ts";
 import type { CheckStatus, ContainerExec } from "./probes/probe.ts";
@@ -94,7 +95,9 @@ export class RunningCheck {
 
   input(input: StatusInput): void {
     const { clock, sink } = this.#environment;
-    const { state, effects } = stepStatus(this.#policy, this.#state, input, clock.monotonicMs());
+    const max = this.check.outputMaxBytes;
+    const clipped = max && "output" in input ? { ...input, output: clipText(input.output, max) } : input;
+    const { state, effects } = stepStatus(this.#policy, this.#state, clipped, clock.monotonicMs());
     this.#state = state;
     this.#armWake();
     for (const effect of effects) {

@@ -1,6 +1,6 @@
 /**
  * `heddle lock`: runs a command while a session of this process holds `PREFIX/.lock`. It exits with the status of the
- * command. If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
+ * command. If the lock is lost or this process is killed, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
  */
 
 import { detach } from "../../base/defects/index.ts";
@@ -9,7 +9,7 @@ import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
 import type { KeyLock } from "../lock/key-lock.ts";
 import { lockLimits } from "../lock/limits.ts";
-import { ProcessTree } from "../lock/process-tree.ts";
+import { endWithThisProcess, ProcessTree } from "../lock/process-tree.ts";
 import { lockKey } from "../lock/protocol.ts";
 import { releaseLock, takeLock } from "../lock/take-lock.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
@@ -54,6 +54,7 @@ async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise
   const env = { CONSUL_LOCK_HELD: "true", HEDDLE_LOCK_HELD: "true" };
   const child = startChild(command, { stdio: "inherit", env });
   const tree = new ProcessTree(child.process.pid);
+  const stopWatching = endWithThisProcess(child.process.pid, lockLimits.killAfterMs);
   const stopListening = onStopSignals((signal) => {
     tree.refresh();
     // While the command runs, it decides how its children stop.
@@ -73,6 +74,7 @@ async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise
     return status;
   } finally {
     stopListening();
+    stopWatching();
   }
 }
 

@@ -21,6 +21,7 @@ interface Registration {
   readonly kind: FileDefinition["kind"];
   readonly id: string;
   readonly body: object;
+  readonly hasSidecar?: boolean;
 }
 
 /** Reads all files before the first registration. */
@@ -48,6 +49,11 @@ export async function register(files: readonly string[], options: RegisterOption
   // A check may belong to a service that is defined after it.
   const registrations = given.toSorted((a, b) => Number(a.kind === "check") - Number(b.kind === "check"));
   if (registrations.length === 0) throw definesNothing(files);
+  const meshed = registrations.filter(({ hasSidecar }) => hasSidecar);
+  if (meshed.length > 0)
+    throw new FabricError("API_UNSUPPORTED", `register ${named(meshed)}: Heddle has no sidecars`, {
+      fix: "remove connect.sidecar_service, and register your proxy as a separate service",
+    });
   const client = connect(options);
   for (const { kind, body } of registrations) {
     const { headers } = await client.send("PUT", `/v1/agent/${kind}/register`, JSON.stringify(body));
@@ -95,6 +101,7 @@ async function read(path: string): Promise<readonly Registration[]> {
     kind: definition.kind,
     id: idOf(definition),
     body: definition.body,
+    hasSidecar: definition.kind === "service" && definition.hasSidecar,
   }));
 }
 

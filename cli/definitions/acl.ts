@@ -50,7 +50,7 @@ function defineTokens(acl: Command): void {
     .option("--ttl <duration>", "time until the token expires, for example 8h (default: never)")
     .option(
       "--local",
-      "mark the token as local, as in Consul; no effect, because tokens are never replicated",
+      "set the token's field Local, as in Consul; every token is valid only in its own datacenter",
     )
     .action(async (options) => (await load()).create(options));
   changedGrants(

@@ -4,6 +4,7 @@
  *
  * A process is identified by its ID and start time, so a reused ID is not mistaken for it. Source: proc_pid_stat(5).
  */
+import { spawn } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -49,6 +50,30 @@ export class ProcessTree {
   async ended(): Promise<void> {
     while (this.#members.some(isRunning)) await sleep(pollMs);
   }
+}
+
+/** A shell, because a second Node would cost 40 MB for each lock. The pipe closes without a line only if this process dies. */
+const watcherScript = String.raw`
+  tree() { echo $1; for child in $(grep -ls "^PPid:.$1$" /proc/[0-9]*/status | cut -d/ -f3); do tree $child; done; }
+  read -r _ && exit
+  members=$(tree $1)
+  kill $members
+  sleep $2
+  kill -9 $(for member in $members; do tree $member; done)`;
+
+/** Ends a command and its descendants if this process is killed. Returns a function that cancels this. */
+export function endWithThisProcess(root: number | undefined, killAfterMs: number): () => void {
+  if (root === undefined) return () => undefined;
+  const watcher = spawn("/bin/sh", ["-c", watcherScript, "heddle-lock", `${root}`, `${killAfterMs / 1000}`], {
+    stdio: ["pipe", "ignore", "ignore"],
+    // A signal to the process group must not reach it.
+    detached: true,
+  });
+  const warn = () =>
+    process.stderr.write("heddle: the command is not watched, and would outlive a killed lock\n");
+  watcher.on("error", warn).unref();
+  watcher.stdin.on("error", () => undefined);
+  return () => void watcher.stdin.end("\n");
 }
 
 function isRunning({ pid, started }: Process): boolean {

@@ -182,6 +182,23 @@ test("events reach their watchers once", async () => {
   expect(heddle("event", "ls", "--name", "deploy").stdout).toMatch(/deploy +1\.0[\s\S]*deploy +2\.0/);
 });
 
+test("a definition file's sidecar is refused, and its OutputMaxSize is followed", () => {
+  const file = inDirectory(".terse.json");
+  const register = (more: object) => {
+    const check = { ttl: "1h", output_max_size: 8 };
+    writeFileSync(file, JSON.stringify({ service: { name: "terse", check, ...more } }));
+    return heddle("service", "register", file);
+  };
+  const curl = (path: string, ...args: readonly string[]) =>
+    host.run(["curl", "-sf", ...args, `127.0.0.1:8500/v1/agent/${path}`]);
+  expect(register({ connect: { sidecar_service: {} } }).stderr).toContain("remove connect.sidecar_service");
+  expect(curl("services")).not.toContain("terse");
+  expect(register({ connect: {} }).status).toBe(0);
+  curl("check/pass/service:terse?note=0123456789abcdef", "-XPUT");
+  expect(JSON.parse(curl("checks"))["service:terse"].Output).toBe("01234567");
+  heddle("service", "deregister", file);
+});
+
 test("a lock lets one command run at a time, and passes on its status", async () => {
   const first = host.start(
     wrapper("lock", "locks/job", "sh", "-c", `echo held > ${inDirectory("lock")}; exec sleep 60`),
@@ -210,6 +227,21 @@ test.each(["SIGQUIT", "SIGUSR2", "SIGALRM"] as const)(
     expect(await holder.ended).toBe(9);
   },
 );
+
+test("a command and its children do not outlive a killed lock, even if they ignore SIGTERM", async () => {
+  const line = `trap '' TERM; sleep 60 & echo $$ $! > ${inDirectory("killed")}; wait`;
+  const holder = host.start(wrapper("lock", "killed/job", line));
+  const pids = await waitFor("the command", () => contentOf("killed").match(/\d+/g) ?? undefined);
+  const isRunning = (pid: string) =>
+    /^State:\s+[^Z]/m.test(host.tryRun(["cat", `/proc/${pid}/status`]).stdout);
+  expect(pids.map(isRunning)).toEqual([true, true]);
+  process.kill(holder.pid, "SIGKILL");
+  await waitFor("the end of the command", () => !pids.some(isRunning) || undefined);
+  expect(host.tryRun(wrapper("lock", "--timeout", "1ms", "killed/job", "true")).stderr).toContain(
+    "another session",
+  );
+  heddle("kv", "rm", "killed/job/.lock");
+});
 
 test("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
   const hold = (name: string) => {

@@ -66,8 +66,6 @@ test("a check has no field without effect", () => {
     "serviceid",
     // As in Consul, `Args` need no shell.
     "shell",
-    // Consul's agents store it with every check, so a move could not refuse it. Every output has the same limit.
-    "outputmaxsize",
   ];
   const bodies = targets.map((target) => ({ ...target, Interval: "10s" }));
   expect(unreadFields(readCheck, bodies)).toEqual(listed.sort());

@@ -17,6 +17,7 @@ import { BodyFields } from "../../http/body-fields.ts";
 import { resetNamespaces } from "../namespaces.ts";
 import { definitionError, locatedError } from "./definition-error.ts";
 import { isAgentSetting } from "./definition-file-settings.ts";
+import { asksForSidecar } from "./mesh-body.ts";
 import { readCheck, readService, serviceWarnings } from "./service-body.ts";
 
 export interface DefinitionPlace {
@@ -33,7 +34,7 @@ export type DefinitionRoom = Pick<AgentLimits, "servicesMax" | "checksMax">;
 
 export type FileDefinition = DefinitionPlace &
   (
-    | { readonly kind: "service"; readonly service: ServiceDefinition }
+    | { readonly kind: "service"; readonly service: ServiceDefinition; readonly hasSidecar: boolean }
     | {
         readonly kind: "check";
         readonly check: CheckDefinition;
@@ -161,7 +162,13 @@ function readDefinition(
   try {
     if (agent) resetNamespaces(body, agent.consulNamespace);
     if (kind === "service")
-      return { ...place, kind, service: readService(fields), warnings: serviceWarnings(fields) };
+      return {
+        ...place,
+        kind,
+        service: readService(fields),
+        hasSidecar: asksForSidecar(fields),
+        warnings: serviceWarnings(fields),
+      };
     const serviceId = fields.text("serviceid") ?? "";
     return { ...place, kind, serviceId, check: readCheck(fields), warnings: [] };
   } catch (error) {

@@ -2,7 +2,7 @@
  * Converts Consul's registration bodies to definitions of the registry. Unsupported fields are rejected by name,
  * because a check that never runs would make a service look healthy or dead.
  */
-import { type CheckDefinition, type CheckStatus, probeFields } from "../../../health/index.ts";
+import { type CheckDefinition, type CheckStatus, healthLimits, probeFields } from "../../../health/index.ts";
 import {
   cleanAddress,
   type NamedPort,
@@ -119,6 +119,8 @@ export function serviceWarnings(body: BodyFields): readonly string[] {
 export function readCheck(body: BodyFields): CheckDefinition {
   body.refuseUnknown(checkFields);
   const status = body.text("status");
+  // Consul's agents store their default with every check.
+  const outputMaxBytes = body.number("outputmaxsize") ?? 0;
   const thresholds = {
     successBeforePassing: body.number("successbeforepassing"),
     failuresBeforeWarning: body.number("failuresbeforewarning"),
@@ -134,6 +136,7 @@ export function readCheck(body: BodyFields): CheckDefinition {
   return {
     ...present(texts),
     ...present(thresholds),
+    ...(outputMaxBytes > 0 && outputMaxBytes < healthLimits.outputMaxBytes && { outputMaxBytes }),
     ...(status !== undefined && status !== "" && { status: readStatus(status) }),
     probe: readProbe(body),
   };

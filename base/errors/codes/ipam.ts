@@ -41,7 +41,7 @@ export const ipamCodes = [
    */
   "IPAM_LIMIT",
   /**
-   * A network of that name already exists. Only its labels can be changed, with `heddle network update`.
+   * A network of that name already exists. `heddle network update` adds pools to it, and changes its labels and its access.
    * Fix: Choose another name, or delete the network.
    */
   "IPAM_NETWORK_EXISTS",

@@ -38,6 +38,7 @@ export function checkJson(check: CheckDefinition): Json {
   const json = withoutZeros({
     Name: check.name,
     Notes: check.notes,
+    OutputMaxSize: check.outputMaxBytes,
     SuccessBeforePassing: check.successBeforePassing,
     FailuresBeforeWarning: check.failuresBeforeWarning,
     FailuresBeforeCritical: check.failuresBeforeCritical,

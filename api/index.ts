@@ -22,8 +22,8 @@ export {
   ApiClient,
   type ApiClientOptions,
   assertDone,
-  isFiltered,
   type ClientResponse,
+  isFiltered,
   parseApiAddress,
 } from "./client/client.ts";
 export type { ClientTls } from "./client/client-tls.ts";

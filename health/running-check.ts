@@ -9,9 +9,9 @@
 import { type Clock, type Timer, waitInBackground } from "../base/clock/index.ts";
 import { guarded, reportDefect } from "../base/defects/index.ts";
 import type { Slots } from "../base/queue/index.ts";
-import { clipText } from "./probes/output.ts";
 import { type AliasSource, type Check, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, probeTimeoutMs, scriptTimeoutMs, timerMaxMs } from "./limits.ts";
+import { clipText } from "./probes/output.ts";
 import type { CheckStatus, ContainerExec } from "./probes/probe.ts";
 import { probeTypeOf, runProbe, type TimedProbe } from "./probes/probe-types.ts";
 import {

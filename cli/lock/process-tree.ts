@@ -53,7 +53,7 @@ export class ProcessTree {
 }
 
 /** A shell, because a second Node would cost 40 MB for each lock. The pipe closes without a line only if this process dies. */
-const watcherScript = String.raw`
+const watcherScript = `
   tree() { echo $1; for child in $(grep -ls "^PPid:.$1$" /proc/[0-9]*/status | cut -d/ -f3); do tree $child; done; }
   read -r _ && exit
   members=$(tree $1)

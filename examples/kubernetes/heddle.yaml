@@ -334,17 +334,18 @@ spec:
         node-role.kubernetes.io/control-plane: ""
       terminationGracePeriodSeconds: 10
       initContainers:
-        # The kubelet creates the directory for root.
+        # The kubelet creates the directories for root.
         - name: own-directory
           image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
-          command: [chown, -R, "65532:65532", /var/lib/heddle]
+          command: [chown, -R, "65532:65532", /var/lib/heddle, /var/lib/heddle-backup]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL], add: [CHOWN, DAC_OVERRIDE] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/heddle }
+            - { name: backups, mountPath: /var/lib/heddle-backup }
         # An empty store must not assign the addresses of running pods again.
         - name: prepare-store
           image: heddle:0.11.0
@@ -407,7 +408,51 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           volumeMounts: *mounts
+        # Saves a backup a minute after its start, and then hourly. A run that leaves no file is repeated after a minute.
+        # The file .order lists the last 48 backups as they were made, because a wrong clock would mislead their names.
+        - name: backup
+          image: heddle:0.11.0
+          imagePullPolicy: IfNotPresent
+          workingDir: /var/lib/heddle-backup
+          command:
+            - sh
+            - -c
+            - |
+              trap exit TERM
+              pause=60
+              while sleep $pause & wait $!; do
+                rm -f heddle-*.partial
+                file=heddle-`date -u +%Y%m%dT%H%M%SZ`.snapshot
+                heddle snapshot save --every 1h $file
+                pause=60
+                [ -e $file ] || continue
+                pause=3600
+                set -- `cat .order 2>/dev/null` $file
+                while [ $# -gt 48 ]; do rm -f $1; shift; done
+                echo $* >.order
+              done
+          env:
+            - name: NODE_NAME
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: NODE_IP
+              valueFrom: { fieldRef: { fieldPath: status.hostIP } }
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+            seccompProfile: { type: RuntimeDefault }
+          resources:
+            requests: { cpu: 1m, memory: 16Mi }
+          volumeMounts:
+            - { name: config, mountPath: /etc/heddle, readOnly: true }
+            - { name: data, mountPath: /var/lib/heddle }
+            - { name: run, mountPath: /run/heddle }
+            - { name: backups, mountPath: /var/lib/heddle-backup }
       volumes:
+        - { name: backups, hostPath: { path: /var/lib/heddle-server-backup, type: DirectoryOrCreate } }
         - { name: config, configMap: { name: heddle-config } }
         - { name: data, persistentVolumeClaim: { claimName: heddle-store } }
         - { name: run, emptyDir: {} }

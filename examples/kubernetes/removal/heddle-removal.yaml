@@ -98,12 +98,12 @@ spec:
         - name: purge
           image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
-          args: [down, --purge, --force, --data-dir=/host/var/lib/heddle-agent]
+          args: [down, --purge, --force, --yes, --data-dir=/host/var/lib/heddle-agent]
           securityContext: { privileged: true }
           volumeMounts:
             - { name: lib, mountPath: /host/var/lib, mountPropagation: HostToContainer }
             - { name: run, mountPath: /run/heddle }
-        # The store in /var/lib/heddle-server stays.
+        # The store in /var/lib/heddle-server and its backups stay.
         - name: remove-data
           image: heddle:0.11.0
           imagePullPolicy: IfNotPresent
@@ -153,9 +153,9 @@ spec:
         - { key: node.kubernetes.io/network-unavailable, operator: Exists }
         - { key: node.kubernetes.io/unschedulable, operator: Exists }
         - { key: node-role.kubernetes.io/control-plane, operator: Exists }
-      serviceAccountName: heddle-removal
       nodeSelector: { kubernetes.io/os: linux }
       restartPolicy: Never
+      serviceAccountName: heddle-removal
       containers:
         - name: finish
           image: heddle:0.11.0

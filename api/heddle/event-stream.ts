@@ -15,7 +15,7 @@
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
-import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
+import { type Change, type ChangeCursor, type ChangePosition, Rights } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
 import { waitSignal } from "../blocking/read-mode.ts";
@@ -80,9 +80,11 @@ export interface Followed {
 /** Lists the resources of `needs` that the token may not read. It depends only on the token, so it reveals no data. */
 export function unreadable({ needs }: Followed, call: Call): string {
   const rights = call.rights();
-  return (["key", "service", "node"] as const)
-    .filter((resource) => needs[resource] !== undefined && !rights.allows(resource, needs[resource], "read"))
-    .join();
+  const lacks = (resource: keyof typeof needs, name = needs[resource]) =>
+    name !== undefined &&
+    // The name of a hidden tenant is judged like any other.
+    !(rights.hides(resource, name) ? new Rights(rights.spec) : rights).allows(resource, name, "read");
+  return (["key", "service", "node"] as const).filter((resource) => lacks(resource)).join();
 }
 
 /**

@@ -99,6 +99,7 @@ function argumentsOf({ accessor, joinToken, server, container }: Entries): Reado
     "netavark uninstall": "--plugin-dir DIR",
     "kubernetes prepare-store": `${kubernetes} --node h1`,
     "kubernetes supervise": `${kubernetes} --node h1 --service ${server} -- true`,
+    "kubernetes check-removal": kubernetes,
     "kubernetes begin-removal": `${kubernetes} --node h1`,
     "kubernetes finish-removal": kubernetes,
   };

@@ -66,7 +66,7 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
     await addRoute(lan.range4);
     loseLan();
     await comesFrom(client.container, lan.db4, "10.0.5.2");
-    expect(await site.change(`route update ${lan.range4} --network demo`)).toMatch(/s1 +failed/);
+    expect(await site.change(`route update ${lan.range4} --network demo --yes`)).toMatch(/s1 +failed/);
     expect(await site.change(`route update ${lan.range4} --via s1 s2`)).toMatch(/s1 +ready .*default route/);
   });
 

@@ -50,7 +50,7 @@ export async function assertNoPods({ client }: Installation, pools: readonly Cid
         "CLI_CONFLICT",
         `remove Heddle: pods such as ${someOf(names)} would lose their network`,
         {
-          fix: "delete these pods first; `helm uninstall --no-hooks` leaves them connected for a new installation, and `helm rollback` to the last revision of `helm history` keeps this one",
+          fix: "delete these pods or their workloads first; `helm uninstall --no-hooks` leaves them connected for a new installation, and `helm rollback` to the last revision of `helm history` keeps this one",
         },
       );
     query.set("continue", page.metadata.continue ?? "");

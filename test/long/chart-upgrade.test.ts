@@ -86,7 +86,8 @@ test("helm upgrade, helm rollback, the finish and a reinstallation lose no packe
 
   const reinstall = async (...flags: readonly string[]) => {
     const removal = helmCommand(cluster.api, "uninstall", "heddle", "--wait", ...flags);
-    expect(await host.runAsync(removal, { timeoutMs: 300_000 })).toMatchObject({ status: 0 });
+    const { status, stderr } = await host.runAsync(removal, { timeoutMs: 300_000 });
+    expect(status, stderr).toBe(0);
     helm("install", "heddle", chartPath);
     await allRun(version);
     expect(await release.key("node1", "kept")).toBe("green");
@@ -97,6 +98,7 @@ test("helm upgrade, helm rollback, the finish and a reinstallation lose no packe
   await pings.stop();
   expect(pings.missing).toEqual([]);
 
+  release.kubectl("delete", "deployment", "coredns", "--cascade=foreground");
   cluster.api.kubectl("delete", "pod", "client", "target", "--grace-period=1");
   await reinstall();
   const [first, second] = [

@@ -23,6 +23,7 @@ export {
   type ApiClientOptions,
   assertDone,
   type ClientResponse,
+  isFiltered,
   parseApiAddress,
 } from "./client/client.ts";
 export type { ClientTls } from "./client/client-tls.ts";

@@ -15,7 +15,7 @@
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
-import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
+import { type Change, type ChangeCursor, type ChangePosition, Rights } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
 import { waitSignal } from "../blocking/read-mode.ts";
@@ -73,6 +73,18 @@ export interface Followed {
   /** Returns the complete state at the time of the call, for clients without a position. */
   readonly now: (reads: ContentReads) => readonly Change["subject"][];
   readonly shape: (subject: Change["subject"]) => object;
+  /** The names that a token must be allowed to read; "" stands for all names. */
+  readonly needs: Readonly<Partial<Record<"key" | "service" | "node", string>>>;
+}
+
+/** Lists the resources of `needs` that the token may not read. It depends only on the token, so it reveals no data. */
+export function unreadable({ needs }: Followed, call: Call): string {
+  const rights = call.rights();
+  const lacks = (resource: keyof typeof needs, name = needs[resource]) =>
+    name !== undefined &&
+    // The name of a hidden tenant is judged like any other.
+    !(rights.hides(resource, name) ? new Rights(rights.spec) : rights).allows(resource, name, "read");
+  return (["key", "service", "node"] as const).filter((resource) => lacks(resource)).join();
 }
 
 /**
@@ -125,6 +137,7 @@ async function* generate(
       interrupt();
     });
   let isDisplaced = false;
+  const lacking = unreadable(followed, call);
   const leave = streams.enter(call, () => {
     isDisplaced = true;
     interrupt();
@@ -154,8 +167,8 @@ async function* generate(
         await turn(followed.prefix);
       } else {
         heartbeat = startTimer();
-        // This throws for a revoked token, whose stream may see no change for a long time.
-        call.rights();
+        // This throws for a revoked token. With other rights, the client must connect again to learn of them.
+        if (unreadable(followed, call) !== lacking) return;
         yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
       }
     }

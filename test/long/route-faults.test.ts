@@ -66,7 +66,7 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
     await addRoute(lan.range4);
     loseLan();
     await comesFrom(client.container, lan.db4, "10.0.5.2");
-    expect(await site.change(`route update ${lan.range4} --network demo`)).toMatch(/s1 +failed/);
+    expect(await site.change(`route update ${lan.range4} --network demo --yes`)).toMatch(/s1 +failed/);
     expect(await site.change(`route update ${lan.range4} --via s1 s2`)).toMatch(/s1 +ready .*default route/);
   });
 
@@ -218,6 +218,6 @@ test("a purge right after the removal of the last route leaves none of its table
   await site.cluster.fabric.agent(far).killHard();
   near.run(near.heddle("route", "rm", lan.range4));
   expect(entries()).not.toEqual([]);
-  far.run(far.heddle("down", "--purge", "--data-dir", far.dataDir));
+  far.run(far.heddle("down", "--purge", "--yes", "--data-dir", far.dataDir));
   expect(entries()).toEqual([]);
 });

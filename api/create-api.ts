@@ -112,8 +112,11 @@ export function createApi(options: ApiOptions): ApiHandler {
       return Promise.resolve(error).then(refused);
     }
   };
-  const { openAccess, acl } = options.server ?? {};
-  return openAccess?.isOpen ? withOpenAccess(handle, openAccess, acl !== undefined) : handle;
+  const { openAccess, acl, registry } = options.server ?? {};
+  const isTenantsMachine = (node: string) => registry?.node(node)?.fabric?.tenant !== undefined;
+  return openAccess?.isOpen
+    ? withOpenAccess(handle, openAccess, acl !== undefined, isTenantsMachine)
+    : handle;
 }
 
 function routerOf(options: ApiOptions): Router {

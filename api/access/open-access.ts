@@ -9,11 +9,18 @@ import { fromNode } from "./senders.ts";
 const catalogPaths =
   /^\/v1\/(?:catalog\/(?!datacenters)|health\/|query|coordinate\/n|agent\/(?:members|service|checks|health)|heddle\/(?:watch\/(?!kv)|discover|checks))/;
 
-export function withOpenAccess(handle: ApiHandler, access: OpenAccess, hasAcls: boolean): ApiHandler {
+export function withOpenAccess(
+  handle: ApiHandler,
+  access: OpenAccess,
+  hasAcls: boolean,
+  isTenantsMachine: (node: string) => boolean = () => false,
+): ApiHandler {
   const note = (use: OpenUse, request: ApiRequest) => {
     // The previous release does not mark root's requests. They have no address.
     const address = request.node === undefined ? request.remote : request.headers[clientAddressHeader];
     if (address) access.note(use, sourceOf(request));
+    // Root has no rights of its own there.
+    else if (request.node && isTenantsMachine(request.node)) access.note(use, `root on node ${request.node}`);
   };
   const reading: ApiHandler = (request) => {
     const isAnonymous = ["", anonymousSecret].includes(secretOfRequest(request));

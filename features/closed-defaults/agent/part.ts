@@ -6,15 +6,17 @@ export const closedDefaultsPart = agentPart({
   name: "closed defaults",
   needs: { dataplane: dataplanePart },
   open({ kernel }, { dataplane }) {
+    const first = Promise.withResolvers<NodeDesired>();
     let applied: NodeDesired | undefined;
     return {
       applied(state) {
         applied = state;
+        first.resolve(state);
       },
       answers: {
         async "closing-flows"() {
           const { seenFlows } = await import("./seen-flows.ts");
-          return JSON.stringify(applied ? await seenFlows(kernel, dataplane, applied) : []);
+          return JSON.stringify(await seenFlows(kernel, dataplane, applied ?? (await first.promise)));
         },
       },
     };

@@ -40,6 +40,7 @@ const flowsShownMax = 10;
 export async function closingSteps(
   networks: readonly NetworkRecord[],
   ask: (json: string) => Promise<ReadonlyMap<string, Reply>>,
+  setOf: (network: string) => string | undefined,
 ): Promise<string[]> {
   if (networks.every((network) => closingWays(network).length === 0)) return [];
   const answers = [...(await ask(JSON.stringify(closingQuestion)))].map(([node, reply]) => ({
@@ -50,23 +51,24 @@ export async function closingSteps(
   const silent = answers.flatMap(({ node, flows }) => (flows ? [] : node));
 
   return Object.entries(ways).flatMap(([way, { closes, option, field }]) => {
-    const closing = networks.filter((each) => closingWays(each).includes(way as Way));
-    const names = closing.map(({ name }) => name);
+    const names = networks.filter((each) => closingWays(each).includes(way as Way)).map(({ name }) => name);
     if (names.length === 0) return [];
     const command = (name: string, ranges: readonly string[]) =>
       ["heddle network update", name, option, ...(way === "site" ? ranges : [])].join(" ");
-    const inUse = closing.flatMap(({ name, allow = [] }) => {
+    const inUse = names.flatMap((name) => {
       const flows = seen.filter((flow) => flow.way === way && flow.network === name);
       const lines = flows.map(({ from, to, port, node }) => `  ${from} to ${to} (${port}) on ${node}`);
       if (lines.length === 0) return [];
       const addresses = new Set(flows.map(({ to }) => hostCidr(to)));
       const isPartial = way === "site" && addresses.size >= examplesMax;
-      const keep = command(shellWord(name), [...allow, ...(isPartial ? ["CIDR"] : addresses)]);
+      const ranges = isPartial ? ["CIDR"] : [...addresses];
+      // The servers would undo a command's change of a declared network.
+      const set = setOf(name);
+      const keep = set
+        ? `add \`${field.replace("CIDR", ranges.join(", "))}\` to it in the file of the set ${set}, and run \`heddle apply\``
+        : `run \`${command(shellWord(name), ranges)}\``;
       const note = isPartial ? ", with the ranges of its destinations, which are too many to list" : "";
-      return [
-        `In use in ${name}; to keep it, first run \`${keep}\`${note}:`,
-        ...lines.slice(0, flowsShownMax),
-      ];
+      return [`In use in ${name}; to keep it, first ${keep}${note}:`, ...lines.slice(0, flowsShownMax)];
     });
     return [
       `Close ${count(names.length, "network")} to ${closes}: ${someOf(names)}.`,

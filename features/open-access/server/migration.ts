@@ -76,7 +76,7 @@ export function closeOpenAccess({
     async plan() {
       if (!acl)
         return [
-          `Let only root's local sockets change the network and save or restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} Point a job that saves snapshots as root at \`unix:///run/heddle/api.sock\`. To let every client change the network, first restart the servers with \`--acl allow\`.`,
+          `Let only root's local sockets change the network and save or restore snapshots; the HTTP port keeps serving keys and services. ${clients(await seen.list("changes"))} To keep such a client, first run it as root with \`CONSUL_HTTP_ADDR=unix:///run/heddle/api.sock\`.`,
         ];
       const token = await opened();
       if (!token || acl.defaultPolicy === "allow") return [];

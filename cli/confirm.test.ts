@@ -51,7 +51,7 @@ const words = (text: string) => text.trim().split(/,\s+/);
 
 /** They call `confirm`; test/e2e/confirmations.test.ts runs them. */
 const asking =
-  words(`acl token rm, apply, bgp peer update, down, forget, kv rm, node forget, policy apply, policy rm, route update, set rm,
+  words(`acl token rm, apply, bgp peer update, down, encryption, forget, kv rm, node forget, policy apply, policy rm, route update, set rm,
   snapshot restore, tenant rm, tenant token rm, upgrade finish`);
 
 /** They destroy more than their arguments name only with one of these options, whose help names the loss. */
@@ -71,7 +71,7 @@ const withOption: Readonly<Record<string, readonly string[]>> = {
 /** They delete or replace only what their arguments, their input or their own name says. */
 const named =
   words(`init, up, server, agent, reload, server leave, server move, server forget, server expect, consul redirect, doctor,
-  network create, network update, encryption, peer add, peer update, peer rm, route add, route rm,
+  network create, network update, peer add, peer update, peer rm, route add, route rm,
   bgp peer add, bgp peer rm, service register, service deregister, service maintenance, service release-address,
   kv put, kv import, render, lock, event fire, plan, node maintenance, node relays, node revoke, lease, tenant add, tenant update,
   tenant token create, token create, token rm, acl bootstrap, acl token create, acl token update, acl policy create,

@@ -1,5 +1,6 @@
 /** `heddle encryption [on|off]`: shows or changes the encryption between public addresses. */
 import type { Encryption } from "../../features/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -12,8 +13,24 @@ const meanings = {
   unset: "unset: nodes use unencrypted VXLAN wherever it passes; change that with `heddle encryption on`",
 } as const;
 
-export async function encryption(setting: "on" | "off" | undefined, options: RemoteOptions): Promise<void> {
+export async function encryption(
+  setting: "on" | "off" | undefined,
+  options: RemoteOptions & ConfirmFlags,
+): Promise<void> {
   const client = connect(options);
+  if (setting) {
+    const isOn = setting === "off" && (await client.json<Encryption>("GET", path)).setting === "on";
+    const nodes = isOn ? (await client.nodes()).flatMap(({ name, epoch }) => (epoch ? name : [])) : [];
+    const needsYes = nodes.length > 1;
+    const text = needsYes
+      ? listing(
+          "Except in encrypted networks, all traffic between these nodes may then be readable, also on the Internet:",
+          nodes,
+        )
+      : `This turns encryption ${setting}.`;
+    if (!(await confirm(options, { action: `turn encryption ${setting}`, text, facts: nodes, needsYes })))
+      return;
+  }
   const result = await (setting
     ? client.json<Encryption>("PUT", path, { setting })
     : client.json<Encryption>("GET", path));

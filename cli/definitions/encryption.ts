@@ -1,15 +1,17 @@
 /** `heddle encryption`. */
 import { Argument, type Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 export function defineEncryption(program: Command): void {
-  remote(
-    define(
-      program,
-      "encryption",
-      "show or set whether nodes must use WireGuard between public addresses",
-      "heddle encryption",
-      "heddle encryption on",
+  asksFirst(
+    remote(
+      define(
+        program,
+        "encryption",
+        "show or set whether nodes must use WireGuard between public addresses",
+        "heddle encryption",
+        "heddle encryption on",
+      ),
     ),
   )
     .addArgument(

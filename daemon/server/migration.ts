@@ -7,6 +7,8 @@ import { putRecord, readAll, type Store, update } from "../../store/index.ts";
 export interface Migration {
   /** Returns one sentence per change that `apply` would make now. It writes nothing. */
   plan(): Promise<readonly string[]>;
+  /** Returns the reason why the finish must not begin. */
+  obstacle?(): Promise<{ readonly summary: string; readonly fix: string } | undefined>;
   /** Runs after the level is raised, while clients write. It may be killed, repeated, and run by two servers at once. */
   apply(): Promise<void>;
 }

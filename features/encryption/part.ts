@@ -2,6 +2,7 @@
 import {
   levelPart,
   nodeReportsPart,
+  questionsPart,
   registryPart,
   serverPart,
   storePart,
@@ -11,8 +12,14 @@ import type { EncryptionBackend } from "./routes.ts";
 
 export const encryptionPart = serverPart({
   name: "encryption",
-  needs: { storage: storePart, catalog: registryPart, level: levelPart, reports: nodeReportsPart },
-  open(_context, { storage: { store }, catalog: { registry, writer }, level, reports }) {
+  needs: {
+    storage: storePart,
+    catalog: registryPart,
+    level: levelPart,
+    reports: nodeReportsPart,
+    questions: questionsPart,
+  },
+  open(_context, { storage: { store }, catalog: { registry, writer }, level, reports, questions }) {
     const backend: EncryptionBackend = {
       read: async () => ({ setting: (await readEncryption(store)).setting, earlierNodes: [] }),
       async write(desired) {
@@ -20,22 +27,17 @@ export const encryptionPart = serverPart({
         return backend.read();
       },
     };
+    const closing = async () => {
+      const { setting, isStrict } = await readEncryption(store);
+      if (isStrict || setting === "off") return undefined;
+      const steps = await import("./closing-steps.ts");
+      return { ...steps, facts: steps.closingFacts(setting, registry, reports) };
+    };
     return {
       migrations: [
         {
-          async plan() {
-            const { setting, isStrict } = await readEncryption(store);
-            if (isStrict) return [];
-            const { closingSteps, plainPathsShare: share } = await import("./closing-steps.ts");
-            const plainOf = (node: string) => reports.share(node, share.name, share.shape)?.value.nodes ?? [];
-            return closingSteps({
-              setting,
-              tenantMachines: registry
-                .nodes()
-                .flatMap(({ name, fabric }) => (fabric?.tenant === undefined ? [] : name)),
-              plain: new Map(registry.nodes().map(({ name }) => [name, plainOf(name)])),
-            });
-          },
+          plan: () => closing().then((found) => found?.closingSteps(found.facts) ?? []),
+          obstacle: () => closing().then((found) => found?.missingWireguard(found.facts, questions)),
           // The raised level alone applies it.
           apply: async () => undefined,
         },

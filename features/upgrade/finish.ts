@@ -32,7 +32,9 @@ export function upgradeBackend(options: FinishOptions): UpgradeBackend {
     const obstacle = (await isGathering(store))
       ? refusal("a recovery is running", "complete it first; see `heddle recover status`")
       : obstacleOf(old);
-    return { state, old, obstacle };
+    if (obstacle) return { state, old, obstacle };
+    const fault = (await Promise.all(migrations.map((each) => each.obstacle?.()))).find(Boolean);
+    return { state, old, obstacle: fault && refusal(fault.summary, fault.fix) };
   }
 
   async function plan(): Promise<Upgrade> {

@@ -1,5 +1,6 @@
 /** The part that runs the WireGuard mesh and adds its tunnels to the desired state. */
 import { agentPart, connectionPart, dataplanePart, nodePathsMax } from "../../daemon/agent/index.ts";
+import { kernelHasWireguard } from "../../kernel/index.ts";
 import { KeyChange } from "./key-change.ts";
 import { wireguardKeyPart } from "./key-part.ts";
 import { wireguardFiles } from "./purge-wireguard.ts";
@@ -7,7 +8,7 @@ import { wireguardFiles } from "./purge-wireguard.ts";
 export const wireguardPart = agentPart({
   name: "wireguard",
   needs: { wireguard: wireguardKeyPart, connection: connectionPart, dataplane: dataplanePart },
-  open({ clock, teardown }, { wireguard, connection, dataplane }) {
+  open({ options, clock, teardown }, { wireguard, connection, dataplane }) {
     const keyChange = new KeyChange(connection.client, clock);
     teardown.add("change of the key", () => keyChange.close());
     teardown.add("WireGuard", () => wireguard.close());
@@ -32,6 +33,10 @@ export const wireguardPart = agentPart({
       report() {
         const nodes = wireguard.closingPaths.slice(0, nodePathsMax);
         return nodes.length > 0 ? { "plain-paths": { nodes } } : {};
+      },
+      answers: {
+        "has-wireguard": async () =>
+          String(options.wireguard.allowsWireguardGo || (await kernelHasWireguard())),
       },
       status: () => wireguard.components(),
     };

@@ -40,7 +40,7 @@ beforeAll(async () => {
   const spec = { hosts: { h1: 1, lost: 1 }, agent: () => agentOptions };
   cluster = await TestCluster.openWith(spec, (first) => new GuardedFabric(first));
   [h1, lost] = cluster.hosts as [Host, Host];
-  ask("encryption", "off");
+  ask("encryption", "off", "--yes");
   const pools = (number: number) => ["--pool", `10.${100 + number}.0.0/16`, `fd10:${number}::/64`];
   for (const [i, tenant] of ["physics", "genomics"].entries()) ask("tenant", "add", tenant, ...pools(i));
   for (const [i, [name, options]] of Object.entries(networks).entries())

@@ -45,7 +45,7 @@ test.each([
     const [h1, lost] = cluster.hosts as [Host, Host];
     const ask = (...args: readonly string[]) => cluster.fabric.ask(h1, ...args);
     const pools = (number: number) => ["--pool", `10.${100 + number}.0.0/16`, `fd10:${number}::/64`];
-    ask("encryption", "off");
+    ask("encryption", "off", "--yes");
     ask("tenant", "add", "physics", ...pools(0));
     ask("network", "create", "common", "--policy", "shared", "--backend", backend, ...pools(1));
     ask("network", "create", "shop", "--backend", backend, ...pools(2));

@@ -165,7 +165,7 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
     await statusSays(h1, "overlay", "accept plain text with `heddle encryption off`");
     expect(await answers(a, b.ipv4)).toBe(false);
     expect(seen().all).toBe(0);
-    cluster.fabric.ask(h1, "encryption", "off");
+    cluster.fabric.ask(h1, "encryption", "off", "--yes");
     await talk(a, b);
     cluster.fabric.ask(h1, "encryption", "on");
     for (const { runtime, container } of [a, b]) await runtime.del(container.attachment);
@@ -176,7 +176,7 @@ describe("a new fabric at several sites", { timeout: 4 * settleMs }, () => {
   test("loses no packet when encryption is turned off and on again", async () => {
     await talk(on(h1), on(p1));
     const stop = await keepPinging(on(h1), on(p1));
-    cluster.fabric.ask(c1, "encryption", "off");
+    cluster.fabric.ask(c1, "encryption", "off", "--yes");
     await pathBecomes(h1, p1, "vxlan");
     expect(await statusSays(h1, "encryption", "not encrypted to p1")).not.toContain("heddle encryption on");
     // The nodes of the clouds now probe VXLAN from their public addresses.

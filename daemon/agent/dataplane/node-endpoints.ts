@@ -104,7 +104,7 @@ export function endpointTenants(position: FabricPosition, ipam: Pick<NodeIpam, "
   };
 }
 
-/** Returns the MTU that fits every path of the network. With `spansNetworks`, WireGuard may replace VXLAN. */
+/** Returns the MTU that fits every path of the network. With `spansNetworks`, WireGuard may replace VXLAN and direct paths. */
 export function containerMtu(
   linkMtu: number,
   self: FabricSelf,
@@ -112,8 +112,8 @@ export function containerMtu(
   spansNetworks = false,
 ): number {
   if (network?.mtu !== undefined) return network.mtu;
-  const { encrypts, usesVxlan, bridgeName } = (network && backendOf(network)) ?? {};
-  const mayUseWireguard = encrypts || (spansNetworks && usesVxlan && !bridgeName);
+  const { encrypts, usesVxlan, usesSharedLinks, bridgeName } = (network && backendOf(network)) ?? {};
+  const mayUseWireguard = encrypts || (spansNetworks && (usesVxlan || usesSharedLinks) && !bridgeName);
   return mayUseWireguard ? wireguardMtu(linkMtu) : fabricMtu(linkMtu, self.underlay);
 }
 

@@ -11,6 +11,7 @@ import { linkHeaders } from "../consul/across-datacenters.ts";
 import { usageOf } from "../consul/operator/usage.ts";
 import type { Call } from "../http/route.ts";
 import { type ContentReads, GuardedReads } from "./guarded-reads.ts";
+import { isFromNode } from "./senders.ts";
 
 interface QueryTarget {
   readonly query: QueryEntry;
@@ -22,6 +23,8 @@ interface QueryTarget {
 export interface RouteBackends extends Omit<ServerBackends, "registry" | "writer" | "datacenters"> {
   /** Returns the whole registry to a token that could grant itself every right. @throws REGISTRY_PERMISSION_DENIED */
   unfiltered(call: Call): RegistryReads;
+  /** True for root on one of the operator's hosts. */
+  readonly isFromNode: (call: Call) => boolean;
   /** Counts the whole catalog for an operator. @throws REGISTRY_PERMISSION_DENIED */
   usage(call: Call): object;
   /** Returns the linked datacenters, nearest first. */
@@ -43,6 +46,7 @@ export function routeBackends({
       call.rights().assertConsulOperator("read");
       return usageOf(registry);
     },
+    isFromNode: ({ request }) => isFromNode(request, registry),
     unfiltered(call) {
       call.rights().assert("acl", "", "write");
       return registry;

@@ -2,11 +2,11 @@
  * The rights of a request by its sender. A token that is sent applies. A request without one has more rights if it comes
  * from a node itself, which is root at a local socket or the agent, than if it comes from a TCP port.
  *
- * A header marks such a request, and clients cannot forge it: each TCP listener removes it, and a server ignores it in
+ * A header marks such a request, and clients cannot forge it: each TCP listener removes it, except from root's request for the first token, and a server ignores it in
  * requests from a tenant's machine.
  */
 import { isFabricError } from "../../base/errors/index.ts";
-import { allRights, Rights, rightsWithoutAcls } from "../../registry/index.ts";
+import { allRights, type RegistryReads, Rights, rightsWithoutAcls } from "../../registry/index.ts";
 import type { ApiOptions } from "../api-options.ts";
 import { type ApiRequest, changed } from "../http/request.ts";
 import { everybody, type RightsSource } from "./access.ts";
@@ -25,9 +25,12 @@ export function fromPort(request: ApiRequest): ApiRequest {
   return changed(request, { headers: { ...request.headers, [nodeHeader]: undefined } });
 }
 
-/** Returns true for a request that has arrived at a socket of this process, and not through another node. */
-export function isFromOwnSocket({ headers, node }: ApiRequest): boolean {
-  return headers[nodeHeader] === "true" && node === undefined;
+/** Returns true for a request of root or the agent, unless that is on a tenant's machine. */
+export function isFromNode({ headers, node }: ApiRequest, registry?: Pick<RegistryReads, "node">): boolean {
+  return (
+    headers[nodeHeader] === "true" &&
+    (node === undefined || registry?.node(node)?.fabric?.tenant === undefined)
+  );
 }
 
 /** Root can still find out why no server responds, although its token cannot be checked then. */
@@ -71,11 +74,9 @@ export function rightsBySender({
   const acl = server?.acl;
   const source = rightsOf ?? (acl ? (secret: string) => acl.rights.of(secret) : everybody);
   const tenantOfNode = server && ((node: string) => server.registry.node(node)?.fabric?.tenant);
-  const isFromNode = ({ headers, node }: ApiRequest) =>
-    headers[nodeHeader] === "true" && (node === undefined || tenantOfNode?.(node) === undefined);
   if (source === everybody)
     return server?.openAccess
-      ? (request) => (isFromNode(request) ? everybody : withoutAcls)
+      ? (request) => (isFromNode(request, server.registry) ? everybody : withoutAcls)
       : () => everybody;
   const confine = (rights: Rights) => {
     const known = server?.registry.tenancy.tenants ?? tenants?.();
@@ -83,7 +84,8 @@ export function rightsBySender({
   };
   const ofClient = mapped(source, confine);
   const ofNode = mapped(source, (rights) => confine(rights.ofNode));
-  return (request) => (isFromNode(request) ? (secret) => (secret ? ofClient : ofNode)(secret) : ofClient);
+  return (request) =>
+    isFromNode(request, server?.registry) ? (secret) => (secret ? ofClient : ofNode)(secret) : ofClient;
 }
 
 function mapped(source: RightsSource, change: (rights: Rights) => Rights): RightsSource {

@@ -54,6 +54,10 @@ export class IncomingRequest implements ApiRequest {
     return this.#response.req.socket.remoteAddress ?? "";
   }
 
+  get connection(): ApiRequest["connection"] {
+    return this.#response.req.socket;
+  }
+
   get signal(): AbortSignal {
     if (this.#signal) return this.#signal;
     const controller = new AbortController();

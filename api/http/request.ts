@@ -2,6 +2,7 @@
  * Requests and responses independent of the transport. The HTTP listener creates them from a socket, and an agent
  * forwards them to its server over the control stream.
  */
+import type { Socket } from "node:net";
 
 /** Parts of a body, produced only as fast as they are read. Ending the iteration ends the source. */
 export type ByteStream = AsyncIterable<Uint8Array>;
@@ -23,6 +24,10 @@ export interface ApiRequest {
   readonly signal?: AbortSignal | undefined;
   /** Address of the client. */
   readonly remote?: string | undefined;
+  /** Known only as the listener passes the request on. */
+  readonly connection?:
+    | Pick<Socket, "localAddress" | "localPort" | "remoteAddress" | "remotePort">
+    | undefined;
   /** Name of the node whose agent received the request. */
   readonly node?: string | undefined;
   /** Lets an agent return the forwarded answer as a stream, because it may be long. */

@@ -3,7 +3,7 @@ import type { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { oneValue, printable } from "../../base/files/index.ts";
 import { type ConfirmFlags, confirm } from "../confirm.ts";
-import { connect, connectServer } from "../connection.ts";
+import { connect } from "../connection.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
@@ -40,7 +40,7 @@ interface Token extends Grants {
 
 export async function bootstrap(secret: string | undefined, options: RemoteOptions): Promise<void> {
   const BootstrapSecret = secret === undefined ? undefined : oneValue("the secret", await textFrom(secret));
-  const token = await connectServer(options).json<Token>("PUT", "/v1/acl/bootstrap", { BootstrapSecret });
+  const token = await connect(options).json<Token>("PUT", "/v1/acl/bootstrap", { BootstrapSecret });
   print(options, token, () => `${shown(token)}\n\nSet HEDDLE_TOKEN to the secret to use the token.`);
 }
 

@@ -15,7 +15,7 @@ export function defineAcl(program: Command): void {
     define(
       acl,
       "bootstrap",
-      "create the first ACL token, which has all rights; this works only once, and only on a server's host",
+      "create the first ACL token, which has all rights; this works only once, and only for root",
       "heddle acl bootstrap",
     ),
   )

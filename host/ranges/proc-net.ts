@@ -52,8 +52,12 @@ export function* gatewaysOf(text: string): Generator<Ip> {
 
 export interface Peer {
   readonly ip: Ip;
+  readonly remotePort: number;
+  readonly localIp: Ip;
   /** Local port. */
   readonly port: number;
+  /** The owner of the local socket. */
+  readonly uid: number;
   /** Retransmission timeouts since the peer last acknowledged data. */
   readonly retransmissions: number;
 }
@@ -61,11 +65,18 @@ export interface Peer {
 /** Parses `tcp` and `tcp6`: the remote ends of established connections. */
 export function* peersOf(text: string): Generator<Peer> {
   for (const line of text.split("\n")) {
-    const [, local = "", remote = "", state, , , timeouts = "0"] = line.trim().split(/\s+/);
-    const [address = ""] = remote.split(":");
+    const [, local = "", remote = "", state, , , timeouts = "0", uid] = line.trim().split(/\s+/);
+    const [address = "", remotePort = ""] = remote.split(":");
     if (state !== establishedState || !/^([0-9A-F]{8}){1,4}$/.test(address)) continue;
-    const port = Number.parseInt(local.split(":")[1] ?? "", 16);
-    yield { ip: hostOrder(address), port, retransmissions: Number.parseInt(timeouts, 16) };
+    const [localAddress = "", port = ""] = local.split(":");
+    yield {
+      ip: hostOrder(address),
+      remotePort: Number.parseInt(remotePort, 16),
+      localIp: hostOrder(localAddress),
+      port: Number.parseInt(port, 16),
+      uid: Number(uid),
+      retransmissions: Number.parseInt(timeouts, 16),
+    };
   }
 }
 

@@ -19,13 +19,14 @@ beforeAll(async () => {
   await cluster.registered(h2, { ID: "web", Name: "web", Address: "10.1.1.1", Port: 80 });
   await cluster.resolvesAfterBarrier("web.service.consul", ["10.1.1.1"]);
   await restartServer();
+  const put = ["curl", "-s", "-XPUT", "-H", "X-Heddle-From-Node: true", "127.0.0.1:8500/v1/acl/bootstrap"];
   for (const host of [h1, h2]) {
-    const put = ["curl", "-s", "-XPUT", "-H", "X-Heddle-From-Node: true"];
-    const refusal = () => host.run([...put, "127.0.0.1:8500/v1/acl/bootstrap"]);
-    await waitFor("the port to refuse the first token", () => refusal().includes("as root on a server's host"));
+    const refusal = () => host.run(["setpriv", "--reuid=65534", ...put]);
+    await waitFor("the port to refuse the first token", () =>
+      refusal().includes("only root gets the first token"),
+    );
   }
-  expect(h2.tryRun(h2.heddle("acl", "bootstrap")).stderr).toContain("as root on a server's host");
-  root = (cluster.fabric.ask(h1, "acl", "bootstrap") as { SecretID: string }).SecretID;
+  root = (JSON.parse(h2.run(put)) as { SecretID: string }).SecretID;
 });
 afterAll(() => cluster?.dispose());
 

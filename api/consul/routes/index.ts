@@ -62,7 +62,8 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
       wallMs: () => clock.wallMs(),
     }),
   ],
-  ({ context, backends: { acl }, clock }) => (acl ? aclRoutes({ ...context, acl, clock }) : []),
+  ({ context, backends: { acl, isFromNode }, clock }) =>
+    acl ? aclRoutes({ ...context, acl, isFromNode, clock }) : [],
   ({ context, clock, backends: { authorities } }) =>
     authorities ? connectCaRoutes(context, authorities, clock) : [],
   ({ backends: { mesos }, self }) => (mesos ? mesosRoutes(mesos, self) : []),

@@ -61,7 +61,12 @@ export function apiHandlers(
   return {
     times,
     onLimited: noteLimited(options.clock, "HTTP connections"),
-    tcp: (request) => tcp(fromPort(request)),
+    tcp: (request) =>
+      request.target.startsWith("/v1/acl/bootstrap")
+        ? import("./root-client.ts").then(async ({ isFromRoot }) =>
+            tcp((await isFromRoot(request)) ? fromNode(request) : fromPort(request)),
+          )
+        : tcp(fromPort(request)),
     socket: (request) => socket(fromNode(request)),
     own: (request) => api(fromNode(request)),
   };

@@ -10,7 +10,7 @@ const nodeChange = "`node:write` if it changes the node or one of the node's own
 /** Conditions that the one request per route of the test does not show. */
 const notes: readonly (readonly [RegExp, string])[] = [
   [/^\/v1\/heddle\/history-rules\/\*/, "Needs the right for every possible key with the prefix."],
-  [/^\/v1\/acl\/bootstrap/, "Works once per store, and only at a server's socket."],
+  [/^\/v1\/acl\/bootstrap/, "Works once per store, and only for root."],
   [/^\/v1\/acl\/login/, "Needs a valid bearer token of an auth method."],
   [/^\/v1\/acl\/logout/, "Needs a token from a login."],
   [/^\/v1\/agent\/check\//, nodeCheck],

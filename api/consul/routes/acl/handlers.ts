@@ -9,6 +9,7 @@ import { type Call, json, type RouteHandler } from "../../../http/route.ts";
 
 export interface AclContext extends ReadContext {
   readonly acl: ServerAcl;
+  readonly isFromNode: (call: Call) => boolean;
   readonly clock: Clock;
 }
 

@@ -8,7 +8,6 @@ import {
   type TokenSpec,
 } from "../../../../registry/index.ts";
 import { secretOf } from "../../../access/access.ts";
-import { isFromOwnSocket } from "../../../access/senders.ts";
 import { blockingRead } from "../../../blocking/blocking.ts";
 import { badRequest } from "../../../http/query.ts";
 import { argument, type Call, json, type Route } from "../../../http/route.ts";
@@ -44,12 +43,11 @@ export function tokenRoutes(context: AclContext): Route[] {
       authMethod !== undefined && authMethod === acl.authMethods.find(name)?.id,
   };
 
-  const bootstrap = withoutRights(context, async ({ request }, body) => {
-    // A port cannot tell the operator from another user, a proxy or a container in the host's network.
-    if (!acl.isBootstrapped && !isFromOwnSocket(request))
+  const bootstrap = withoutRights(context, async (call, body) => {
+    if (!acl.isBootstrapped && !context.isFromNode(call))
       throw new FabricError(
         "REGISTRY_PERMISSION_DENIED",
-        "Permission denied: only a server's socket gives the first token; run `heddle acl bootstrap` as root on a server's host",
+        "Permission denied: only root gets the first token; run `heddle acl bootstrap` as root on a server's host",
       );
     const token = await writer.bootstrap(body.text("bootstrapsecret") || undefined);
     return { ID: token.secret, ...withSecret(token) };

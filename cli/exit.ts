@@ -89,7 +89,13 @@ export function reportError(thrown: unknown, json: boolean): void {
 /** The API refuses a token in Consul's words, which clients match and which name no fix. */
 function missingRightFix({ code, message }: FabricError): string | undefined {
   // A Consul that serves as the store refuses Heddle's own token in the same words.
-  if (code !== "REGISTRY_PERMISSION_DENIED" && code !== "API_RESPONSE") return undefined;
+  if (!["REGISTRY_PERMISSION_DENIED", "REGISTRY_TOKEN_UNKNOWN", "API_RESPONSE"].includes(code))
+    return undefined;
+  const source = ["HEDDLE_TOKEN", "CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"].find(
+    (name) => process.env[name],
+  );
+  if (source && message.endsWith("ACL not found"))
+    return `the fabric does not know the token of ${source}; correct that variable, or unset it as root`;
   const access = /lacks permission '\w+:(\w+)'/.exec(message)?.[1];
   // The refusal of a tenant's token names its own fix.
   if (access === undefined || /; (?:tenant \w+ (?:uses|leaves) |the token is read-only)/.test(message))

@@ -138,7 +138,8 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     ...(docker === undefined ? [] : [docker ? "in Docker on every host" : "no longer kept in Docker"]),
     ...(swarm === undefined ? [] : [swarm ? "in Swarm" : "no longer kept in Swarm"]),
     ...(routedClients ? [`routed clients: ${routedClients}`] : []),
-    ...(hasDenial ? [`denied: ${showDenied(network)}`] : []),
+    ...((options.allow ?? options.removeAllow) ? [`allowed: ${network.allow?.join(", ") || "none"}`] : []),
+    ...((deny ?? removeDeny ?? allowMetadata) === undefined ? [] : [`denied: ${showDenied(network)}`]),
     ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
   ];
   print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);

@@ -80,6 +80,6 @@ export async function revoke(name: string, options: RemoteOptions): Promise<void
     { revoked: name },
     () =>
       `revoked the certificates of node ${name}; to admit it again, create a token with \`heddle token create ${kind}\`
-The other nodes now refuse its packets. Its machine can still use any ACL token or general join token that it has.`,
+Each node with a running agent refuses its packets; \`heddle wait\` names the others. Its machine can still use any ACL token or general join token that it has.`,
   );
 }

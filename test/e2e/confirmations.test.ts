@@ -178,6 +178,14 @@ const scenes: readonly (readonly [command: string, title: string, prepare: () =>
       },
     ],
     [
+      "encryption",
+      "the protection of all paths",
+      async () => {
+        for (const name of ["e1", "e2"]) await fabric.startAgent(lab.addHost(name, 1));
+        return { args: ["off"], lost: "e2", isThere: has("heddle/encryption", '"on"') };
+      },
+    ],
+    [
       "node forget",
       "the addresses of a live node's containers",
       async () => {
@@ -311,3 +319,11 @@ test.each(["snapshot save -", "kv export", "plan --import"])(
     expect(statSync(path).mode & 0o777).toBe(0o600);
   },
 );
+
+test("a command names the variable of a token that the fabric does not know", () => {
+  const env = { CONSUL_HTTP_TOKEN: "left-from-consul" };
+  for (const command of ["status", "network ls", "kv get a"])
+    expect(server.tryRun(server.heddle(...command.split(" ")), { env }).stderr, command).toContain(
+      "does not know the token of CONSUL_HTTP_TOKEN",
+    );
+});

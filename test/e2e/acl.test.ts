@@ -22,7 +22,9 @@ beforeAll(async () => {
   for (const host of [h1, h2]) {
     const put = ["curl", "-s", "-XPUT", "-H", "X-Heddle-From-Node: true"];
     const refusal = () => host.run([...put, "127.0.0.1:8500/v1/acl/bootstrap"]);
-    await waitFor("the port to refuse the first token", () => refusal().includes("as root on a server's host"));
+    await waitFor("the port to refuse the first token", () =>
+      refusal().includes("as root on a server's host"),
+    );
   }
   expect(h2.tryRun(h2.heddle("acl", "bootstrap")).stderr).toContain("as root on a server's host");
   root = (cluster.fabric.ask(h1, "acl", "bootstrap") as { SecretID: string }).SecretID;

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { lazyApi, problemRows } from "../../../api/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { count } from "../../../base/text/index.ts";
 import {
   ControlServer,
@@ -98,13 +99,10 @@ export const controlPart = serverPart({
       async leave(node, epoch) {
         await removeLeavingNode({ store, registry, fabric: api.fabric, pools: plan.pools }, node, epoch);
         // The end of the certificate closes the connection on which the node waits for this response.
-        clock.setTimer(lastResponseMs, () =>
-          authority.issuer
-            .endForgotten(node)
-            .catch((error: unknown) =>
-              log.warn({ error, node }, "void the certificate of a node that has left"),
-            ),
-        );
+        const action = "void the certificate of a node that has left";
+        const end = () =>
+          authority.issuer.endForgotten(node).catch((error: unknown) => log.warn({ error, node }, action));
+        clock.setTimer(lastResponseMs, () => detach(action, end()));
       },
       store,
       pulse,

@@ -134,7 +134,7 @@ function withOneClient(text: string): string {
     .replace(
       "export CONSUL_HTTP_TOKEN",
       (next) =>
-        `CONSUL_HTTP_TOKEN=$(cat consul.token) heddle join heddle1.… --beside-consul  # fails\n${next}`,
+        `${next}=$(cat consul.token)\nheddle join heddle1.… --beside-consul  # fails\n#> …reads Consul's ACLs…\n${next}`,
     );
   return text
     .slice(0, text.indexOf("## Switch\n"))

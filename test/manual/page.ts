@@ -75,7 +75,7 @@ export function pasted(command: string, outputs: readonly string[]): string {
   if (!command.includes("…")) return command;
   // The options `--docker-dns` and `--beside-consul` are part of the printed line.
   const [, copied = command, added = ""] =
-    /^(.*…\S*(?: --docker-dns| --beside-consul)?)( --[^…]*)?$/.exec(command) ?? [];
+    /^(.*…\S*(?: --docker-dns| --beside-consul)?)( --[^…]*| {2}# fails)?$/.exec(command) ?? [];
   const line = outputs
     .flatMap((output) => output.split("\n"))
     .findLast((each) => showsOutput([copied], each));

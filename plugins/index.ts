@@ -9,7 +9,7 @@ export {
 } from "./cni/install.ts";
 export { listsBefore } from "./cni/list-names.ts";
 export const loadInstalledLists = () => import("./cni/installed-lists.ts");
-export { CniPlugin } from "./cni/plugin.ts";
+export const loadCniPlugin = () => import("./cni/plugin.ts");
 export { CniServer } from "./cni/server.ts";
 export { isUnprotected, trustedInterfaces, unfollowedOptions } from "./docker/driver/bridge-options.ts";
 export { DockerDriver, driverName } from "./docker/driver/docker-driver.ts";

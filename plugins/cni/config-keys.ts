@@ -22,11 +22,19 @@ export const followedKeys = {
 /** Runtimes add or read these. They ask nothing of Heddle. */
 const runtimeKeys = {
   top: [
-    ...["args", "prevResult", "runtimeConfig"],
+    "args",
+    "prevResult",
+    "runtimeConfig",
     // A file for a single plugin also has the keys of a list.
-    ...["cniVersions", "disableCheck", "disableGC", "loadOnlyInlinedPlugins", "nerdctlID", "nerdctlLabels"],
+    "cniVersions",
+    "disableCheck",
+    "disableGC",
+    "loadOnlyInlinedPlugins",
+    "nerdctlID",
+    "nerdctlLabels",
     // Multus adds these for a pod with a device.
-    ...["deviceID", "pciBusID"],
+    "deviceID",
+    "pciBusID",
   ],
   runtimeConfig: ["io.kubernetes.cri.pod-annotations", "cgroupPath", "deviceID", "CNIDeviceInfoFile"],
 };

@@ -1,5 +1,5 @@
 /**
- * Chooses the fabric's network for a configuration. Loaded at the first call.
+ * Chooses the fabric's network for a configuration.
  *
  * Always holds: a list never leads into the network of another owner than at its first use on this node. A stopped container
  * or a job knows only the list's name, so the journal keeps a mark (endpoint/network-mark.ts) for that name.

@@ -29,7 +29,7 @@ import { isNodeGateway, withGateways } from "./delegated.ts";
 import { type CniCommand, type CniEnvironment, parseEnvironment } from "./environment.ts";
 import { failureAnswer, unavailableAnswer } from "./failure.ts";
 import { labelsOf } from "./labels.ts";
-import type { ListOptions } from "./list-network.ts";
+import { type ListOptions, markList, networkOfList } from "./list-network.ts";
 import { podmanDns } from "./podman-dns.ts";
 import { portRequests } from "./port-mappings.ts";
 import { parseRequest } from "./request.ts";
@@ -58,7 +58,6 @@ export interface AnsweredCall {
   readonly error: unknown;
 }
 
-const loadLists = () => import("./list-network.ts");
 /** RFC 8200 section 5. */
 const ipv6MtuMin = 1280;
 /** CHECK is repeated while kernel state converges. */
@@ -135,7 +134,6 @@ export class CniPlugin {
     const { endpoints } = this.#options;
     const { containerId, ifname } = environment;
     const delegated = isDelegated(config);
-    const { networkOfList, markList } = await loadLists();
     const network = await networkOfList(this.#options, config);
     if (!delegated && config.prevResult) {
       throw new FabricError(
@@ -203,7 +201,7 @@ export class CniPlugin {
   async #status(config: CniConfig): Promise<void> {
     const { addresses, endpoints } = this.#options;
     requireVersion(config, "STATUS", "1.1.0");
-    await addresses.assertCanAllocate(await (await loadLists()).networkOfList(this.#options, config));
+    await addresses.assertCanAllocate(await networkOfList(this.#options, config));
     await endpoints.assertWritable();
   }
 
@@ -239,7 +237,7 @@ export class CniPlugin {
 
   async #mark(ref: EndpointRef, stdin: Uint8Array): Promise<void> {
     const network = this.#options.endpoints.get(ref)?.request.network;
-    if (network) await (await loadLists()).markList(this.#options, parseConfig(stdin), network);
+    if (network) await markList(this.#options, parseConfig(stdin), network);
   }
 
   /** @throws CNI_CONFIG_INVALID for an MTU below IPv6's minimum, in a network with IPv6 */

@@ -11,6 +11,7 @@ import type * as z from "zod";
 import { cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/answer.ts";
 import { searchDomains } from "../cni/podman-dns.ts";
@@ -205,7 +206,7 @@ function assertFollowed(network: PodmanNetwork, { pools }: NetworkView): void {
     throw invalid("addresses come from Heddle's network; omit --ipam-driver");
   if (network.ipv6_enabled && pools.every(({ cidr }) => cidrFamily(cidr) === 4))
     throw invalid(
-      `Heddle's network "${name}" has no IPv6; omit --ipv6, or run \`heddle network update ${name} --ipv6\``,
+      `Heddle's network "${name}" has no IPv6; omit --ipv6, or run \`heddle network update ${shellWord(name)} --ipv6\``,
     );
 }
 

@@ -16,7 +16,8 @@ import {
 } from "../../ipam/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { type HostState, type NodeDesired, Reconciler } from "../../overlay/index.ts";
-import { CniPlugin, CniServer, EndpointService, installCni } from "../../plugins/index.ts";
+import { CniPlugin } from "../../plugins/cni/plugin.ts";
+import { CniServer, EndpointService, installCni } from "../../plugins/index.ts";
 import { MemoryStore, openStore } from "../../store/index.ts";
 import { requireSandbox } from "../world.ts";
 

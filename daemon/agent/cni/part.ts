@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { problemRows } from "../../../api/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
-import { CniPlugin, CniServer, loadNetavark } from "../../../plugins/index.ts";
+import { CniServer, loadCniPlugin, loadNetavark } from "../../../plugins/index.ts";
 import { cniSocket, netavarkSocket } from "../../process/options.ts";
 import { version } from "../../process/version.ts";
 import { agentPart } from "../agent-part.ts";
@@ -25,7 +25,20 @@ export const cniPart = agentPart({
       return true;
     };
     const plugins = {
-      [cniSocket]: new CniPlugin({ endpoints, addresses, networks, store, tolerates, clock, onDelegated }),
+      [cniSocket]: {
+        async answer(request: Uint8Array) {
+          const { CniPlugin } = await loadCniPlugin();
+          return new CniPlugin({
+            endpoints,
+            addresses,
+            networks,
+            store,
+            tolerates,
+            clock,
+            onDelegated,
+          }).answer(request);
+        },
+      },
       [netavarkSocket]: {
         async answer(request: Uint8Array) {
           const { NetavarkPlugin } = await loadNetavark();

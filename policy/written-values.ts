@@ -20,8 +20,13 @@ export function withoutNulls(value: unknown): unknown {
 
 /** The fields of a rule whose absence admits more. */
 const narrowingFields: ReadonlySet<unknown> = new Set([
-  ...["from", "to", "ports", "port"],
-  ...["podSelector", "matchLabels", "matchExpressions"],
+  "from",
+  "to",
+  "ports",
+  "port",
+  "podSelector",
+  "matchLabels",
+  "matchExpressions",
 ]);
 
 /**

@@ -64,7 +64,7 @@ const watcherScript = `
 /** Ends a command and its descendants if this process is killed. Returns a function that cancels this. */
 export function endWithThisProcess(root: number | undefined, killAfterMs: number): () => void {
   if (root === undefined) return () => undefined;
-  const watcher = spawn("/bin/sh", ["-c", watcherScript, "heddle-lock", `${root}`, `${killAfterMs / 1000}`], {
+  const watcher = spawn("/bin/sh", ["-c", watcherScript, "sh", `${root}`, `${killAfterMs / 1000}`], {
     stdio: ["pipe", "ignore", "ignore"],
     // A signal to the process group must not reach it.
     detached: true,

@@ -101,10 +101,8 @@ test("helm upgrade, helm rollback, the finish and a reinstallation lose no packe
   release.kubectl("delete", "deployment", "coredns", "--cascade=foreground");
   cluster.api.kubectl("delete", "pod", "client", "target", "--grace-period=1");
   await reinstall();
-  const [first, second] = [
-    new Pod(cluster, "first", { node: "node1" }),
-    new Pod(cluster, "second", { node: "node2" }),
-  ];
+  const first = new Pod(cluster, "first", { node: "node1" });
+  const second = new Pod(cluster, "second", { node: "node2" });
   await Promise.all([first.ready(), second.ready()]);
   const later = new PingStream("first to second", first, second.address);
   await later.flows();

@@ -149,3 +149,14 @@ test("containerBridges() takes the bridges without an uplink, whatever their nam
   const ports = [link(4, veth, 2), link(5, veth, 3), link(6, { kind: "other", type: "bond" }, 3)];
   expect(containerBridges([...bridges, ...ports])).toEqual([1, 2]);
 });
+
+test.each([
+  ["no handshake has succeeded", { hasMet: false }, "allowed"],
+  ["a handshake has succeeded", {}, "forbidden"],
+  ["the firewall would drop the packets from WireGuard", { isFiltered: true }, "allowed"],
+])("beside a tenant's machine, if %s", (_, change, permission) => {
+  const near = { hasAnswered: true, isSameSite: true, hasWaited: true, hasDevice: true, hasRelay: false };
+  const evidence = { ...near, hasMet: true, usesVxlan: true, isFiltered: false, isGuarded: true, ...change };
+  expect(vxlanVerdict("open", "link", evidence).permission).toBe(permission);
+  expect(vxlanVerdict("proof", "private", evidence).permission).toBe(permission);
+});

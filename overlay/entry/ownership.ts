@@ -43,12 +43,10 @@ export const extensionRulePriority = {
   hosts: poolRulePriority.claimedHere - 4,
   pools: poolRulePriority.claimedHere - 3,
 } as const;
+const guardRulePriority = { priority: poolRulePriority.claimedHere - 7 };
+const firstTable = 1073741824;
 /** See plan/flush-guard.ts. Its rules precede all others of Heddle. Alone, its bit of `closedMark` means nothing to iptables. */
-export const flushGuard = {
-  priority: poolRulePriority.claimedHere - 7,
-  firstTable: 2 ** 30,
-  mark: 0x800,
-} as const;
+export const flushGuard = { ...guardRulePriority, firstTable, mark: 0x800 } as const;
 /** Routes up to this metric take precedence over those that BIRD has learned. */
 export const hostMetricMax = 4999;
 

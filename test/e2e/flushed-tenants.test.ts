@@ -61,7 +61,8 @@ beforeAll(async () => {
   for (const [i, tenant] of ["physics", "genomics"].entries()) ask("tenant", "add", tenant, ...pools(i));
   ask("network", "create", "physics-lan", "--tenant", "physics", "--backend", "bridge", ...pools(2));
   await cluster.settled();
-  [job, frames] = [await attach(h1, "physics"), await attach(h1, "physics-lan")];
+  job = await attach(h1, "physics");
+  frames = await attach(h1, "physics-lan");
   own = [await attach(h1, "physics"), await attach(h2, "physics")];
   foreign = [await attach(h1, "genomics"), await attach(h2, "genomics")];
   const counting = "icmp type echo-request counter; icmpv6 type echo-request counter";

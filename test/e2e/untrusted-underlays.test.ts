@@ -65,7 +65,8 @@ test.each([
           host.run(["ip", "route", "add", ip, "via", addressesOfHost(h1)[family] ?? ""]);
       return { container, addresses };
     };
-    const [common, shop] = [await attach("common"), await attach("shop")];
+    const common = await attach("common");
+    const shop = await attach("shop");
     const slowly = { timeout: 60_000 };
     await expect.poll(() => arrives(machine, common), slowly).toEqual([true, true]);
     await expect.poll(() => arrives(lost, shop), slowly).toEqual([true, true]);

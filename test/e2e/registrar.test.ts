@@ -122,7 +122,7 @@ test("the labels and variables of an image register nothing, unless the containe
   const run = (name: string, ...options: readonly string[]) =>
     engine.docker("run", "-d", "--name", name, "--stop-timeout", "1", ...options, "vendor");
   run("plain", "-p", "8081:80");
-  run("labelled", "-p", "8082:80", ...web);
+  run("labelled", "-p", "8082:80", ...web, "-l", "heddle.from-image=false");
   run("adopting", "-p", "8083:80", "-l", "heddle.from-image=true");
   await Promise.all([until("web", [":8082"]), until("api", [":8083"])]);
   const published = () =>
@@ -132,6 +132,31 @@ test("the labels and variables of an image register nothing, unless the containe
     state: "ok",
     summary: expect.stringContaining("images of labelled, plain need the label heddle.from-image=true"),
   });
+});
+
+test("a container whose image has further settings for its service is registered whole, or not at all", async () => {
+  container("base");
+  const login = "traefik.http.routers.admin.middlewares=login@file";
+  engine.docker("commit", "-c", `LABEL ${login}`, "base", "guarded");
+  const start = (...options: readonly string[]) => {
+    engine.tryDocker("rm", "-f", "admin");
+    const rule = ["-l", "traefik.http.routers.admin.rule=Host(`admin.example.org`)"];
+    engine.docker("run", "-d", "--name", "admin", "-p", "8081:80", ...routed, ...rule, ...options, "guarded");
+  };
+  const problems = () => fabric.component(host, "docker")?.problems ?? [];
+  start();
+  const [problem] = await waitFor("the problem", () => (problems().length > 0 ? problems() : undefined));
+  expect(problem?.summary).toContain("admin: it has no service, because its image has further settings");
+  expect(services()).toEqual({});
+
+  const labels = problem?.fix?.match(/heddle\.from-image=\w+/g) ?? [];
+  expect(labels).toHaveLength(2);
+  for (const label of labels) {
+    start("-l", label);
+    const hasLogin = () => Object.values(services()).map(({ Tags }) => Tags.includes(login));
+    await expect.poll(hasLogin, { timeout: 20_000 }).toEqual([label.endsWith("true")]);
+    expect(problems()).toEqual([]);
+  }
 });
 
 test("Traefik's labels in a network of Heddle are a problem until a provider can use them", async () => {

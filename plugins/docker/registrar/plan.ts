@@ -53,6 +53,7 @@ export interface PlanOptions {
   readonly copiesTraefikLabels?: boolean | undefined;
   /** Returns the container without the labels and variables that do not count. Absent: all count. */
   readonly requested?: ((container: ContainerFacts) => ContainerFacts) | undefined;
+  readonly isUndecided?: ((container: ContainerFacts) => boolean) | undefined;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: ((network: string) => boolean) | undefined;
   readonly checkAccess?: CheckAccess | undefined;
@@ -133,6 +134,13 @@ export function planContainer(container: ContainerFacts, planOptions: PlanOption
   };
   attempt(() => {
     if (isIgnored(fields.common)) return;
+    if (options.isUndecided?.(container)) {
+      problems.push({
+        summary: "it has no service, because its image has further settings for services",
+        fix: "recreate it with the label heddle.from-image=true to use them, or heddle.from-image=false to ignore them",
+      });
+      return;
+    }
     if (options.copiesTraefikLabels) problems.push(...unenabledProblems(facts));
     for (const { port, own } of requestedServices(fields, facts))
       attempt(() => {

@@ -33,6 +33,7 @@ import {
   describeIgnored,
   type IgnoredRequests,
   ignoredRequests,
+  isUndecided,
   requestDigests,
 } from "./requests.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
@@ -196,8 +197,12 @@ export class Registrar {
 
   /** Returns the containers with settings that count only while `isOpen`. */
   ignoredRequests(): IgnoredRequests {
+    return ignoredRequests(this.containers(), this.#rules);
+  }
+
+  get #rules() {
     const { readsVariables, copiesTraefikLabels: readsTraefik = false } = this.#options;
-    return ignoredRequests(this.containers(), { readsVariables, readsTraefik });
+    return { readsVariables, readsTraefik };
   }
 
   #requested(facts: ContainerFacts): ContainerFacts {
@@ -360,6 +365,7 @@ export class Registrar {
       containersMax,
       servicesMax,
       requested: (facts) => this.#requested(facts),
+      isUndecided: (facts) => !this.#options.isOpen() && isUndecided(facts, this.#rules),
       copiesTraefikLabels,
       isInternal,
       checkAccess,

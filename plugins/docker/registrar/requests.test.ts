@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryStore } from "../../../store/index.ts";
 import { ImageRequests } from "./image-requests.ts";
-import { asRequested, ignoredRequests, ownLabelsOf, requestDigests } from "./requests.ts";
+import { asRequested, ignoredRequests, isUndecided, ownLabelsOf, requestDigests } from "./requests.ts";
 
 const image = {
   labels: { "heddle.service": "api", "Traefik.enable": "true", SERVICE_TAGS: "a", app: "vendor" },
@@ -46,6 +46,28 @@ test("ownLabelsOf() drops the labels of the image, unless the user adopts them o
   const built = (more: object) => ({ ...image, labels: { ...image.labels, ...service, ...more } });
   expect(ownLabelsOf(started(ofStart, {}, built({})))).toEqual({ ...ofStart, ...service });
   expect(ownLabelsOf(started({}, {}, built({ ...ofStart, "heddle.from-image": "true" })))).toEqual({});
+});
+
+test("isUndecided() holds only if the image would change a service that the user asks for", () => {
+  const web = { "heddle.service": "web" };
+  const undecided = (own: object, labels: object, environment = {}, readsVariables = false) =>
+    isUndecided(started(own, {}, { labels, environment } as typeof image), {
+      readsVariables,
+      readsTraefik: true,
+    });
+  const check = { "heddle.check.http": "/up" };
+  expect(undecided(web, check)).toBe(true);
+  expect(undecided(web, {}, { SERVICE_CHECK_HTTP: "/up" }, true)).toBe(true);
+  expect(undecided({ "traefik.enable": "true" }, { "traefik.http.routers.a.middlewares": "login" })).toBe(
+    true,
+  );
+
+  expect(undecided({}, { ...web, ...check })).toBe(false);
+  expect(undecided(web, { "heddle.service": "api", app: "vendor" })).toBe(false);
+  expect(undecided(web, {}, { SERVICE_CHECK_HTTP: "/up" })).toBe(false);
+  expect(undecided(web, { "traefik.http.routers.a.middlewares": "login" })).toBe(false);
+  for (const choice of ["true", "false"])
+    expect(undecided({ ...web, "heddle.from-image": choice }, check)).toBe(false);
 });
 
 test("ignoredRequests() names only the containers whose services differ", () => {

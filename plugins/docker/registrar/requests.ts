@@ -20,7 +20,7 @@ export interface RequestRules {
   readonly readsTraefik: boolean;
 }
 
-/** With this label, the user adopts the settings of the image. */
+/** With this label, the user adopts the settings of the image (`true`), or declines them (`false`). */
 export const fromImageLabel = "heddle.from-image";
 
 const requestNames = { labels: /^(?:heddle\.|SERVICE_|traefik\.)/i, environment: /^SERVICE_/ };
@@ -93,16 +93,28 @@ export interface IgnoredRequests {
   readonly images: readonly string[];
 }
 
+/** Returns the services that the settings ask for, as a text to compare; "" for none. */
+function effectOf(facts: Settings, { readsTraefik }: RequestRules): string {
+  const { common, byPort, isNamed } = readFields(facts.labels, facts.environment);
+  const routes = readsTraefik && isRouted(facts);
+  if (isIgnored(common) || !(isNamed || routes)) return "";
+  const traefik = routes ? Object.keys(facts.labels).filter((name) => /^traefik\./i.test(name)) : [];
+  return JSON.stringify([[...common].sort(), [...byPort].map(([port, own]) => [port, [...own]]), traefik]);
+}
+
+/** Returns true if the user asks for a service that the image's settings would change, and has not said whether they count. */
+export function isUndecided(facts: Container, rules: RequestRules): boolean {
+  if (facts.labels[fromImageLabel] === "false") return false;
+  const effect = (each: Container) => effectOf(asRequested(each, rules.readsVariables), rules);
+  const own = effect(facts);
+  return own !== "" && own !== effect({ ...facts, fromImage: [] });
+}
+
 export function ignoredRequests(all: readonly Container[], rules: RequestRules): IgnoredRequests {
-  const effect = (facts: Settings) => {
-    const { common, byPort, isNamed } = readFields(facts.labels, facts.environment);
-    const routes = rules.readsTraefik && isRouted(facts);
-    if (isIgnored(common) || !(isNamed || routes)) return "";
-    const traefik = routes ? Object.keys(facts.labels).filter((name) => /^traefik\./i.test(name)) : [];
-    return JSON.stringify([[...common], [...byPort].map(([port, own]) => [port, [...own]]), traefik]);
-  };
   const differing = (one: (facts: Container) => Settings, other: (facts: Container) => Settings) =>
-    all.filter((facts) => effect(one(facts)) !== effect(other(facts))).map(({ name }) => name);
+    all
+      .filter((facts) => effectOf(one(facts), rules) !== effectOf(other(facts), rules))
+      .map(({ name }) => name);
   const withVariables = (facts: Container) => asRequested(facts, true);
   return {
     variables: differing((facts) => asRequested(facts, rules.readsVariables), withVariables).sort(),

@@ -43,6 +43,7 @@ import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
 import { conntrackRoomPart } from "./conntrack-room/part.ts";
 import { consulMovePart } from "./consul-move/agent/part.ts";
+import { containerRoutesPart } from "./container-routes/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { managedNetworksPart } from "./docker/managed-networks/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
@@ -102,6 +103,7 @@ export const agentParts: readonly AgentPart[] = [
   serviceAddressesPart,
   tenantFloorPart,
   peersPart,
+  containerRoutesPart,
   cniPart,
   dockerDriverPart,
   routedClientsPart,

@@ -31,6 +31,7 @@ import {
   seenBy,
 } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
+import type { ContainerRoutes } from "../container-routes/container-routes.ts";
 import { bridgeAddresses } from "./bridge-addresses.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import type { EngineDns } from "./engine-dns.ts";
@@ -56,6 +57,7 @@ export interface ContainersOptions {
   readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
   readonly ownDns: OwnDns;
+  readonly routes: (isNeeded: boolean) => Promise<ContainerRoutes> | undefined;
   /** Returns true if other nodes have addresses of the network, and only Heddle's DNS knows their names. */
   readonly spansHosts: (network: string) => boolean;
   readonly published: Surroundings["published"];
@@ -125,14 +127,11 @@ export async function followContainers(
     },
     onNames: options.onNames,
     onChange: options.onChange,
-    async onSeveralNetworks({ name, pid, attachments }) {
-      const ips = attachments.flatMap(({ network, addresses }) =>
-        options.isInternal(network) ? [] : addresses,
-      );
+    async onSeveralNetworks(facts) {
       try {
-        await (await import("./reply-routes.ts")).addReplyRoutes(options.kernel, pid, ips);
+        await (await import("./reply-routes.ts")).addRoutes(options, facts);
       } catch (error) {
-        log.warn({ error, container: name }, "docker: add the routes for replies to a container");
+        log.warn({ error, container: facts.name }, "docker: add routes to a container");
       }
     },
     onCreated(id) {

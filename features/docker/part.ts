@@ -17,6 +17,7 @@ import {
 import { dockerSocket } from "../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } from "../../plugins/index.ts";
+import { containerRoutesPart } from "../container-routes/part.ts";
 import { openServicesPart } from "../open-access/agent/part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { openDockerNetwork } from "./docker-network.ts";
@@ -96,6 +97,7 @@ export const registrarPart = agentPart({
     dnsService: dnsPart,
     tenants: tenantServicesPart,
     open: openServicesPart,
+    routes: containerRoutesPart,
   },
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
     const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
@@ -141,6 +143,7 @@ export const registrarPart = agentPart({
         },
         dns,
         ownDns,
+        routes: needed.routes,
         spansHosts: (network) =>
           !isOnlyInSwarm(dataplane.view.networks.get(network)) &&
           dataplane.view.prefixes

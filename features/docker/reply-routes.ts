@@ -7,13 +7,33 @@
  */
 import { cidrPrefix, familyOf, hostCidr, type Ip, parseCidr } from "../../base/addr/index.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
+import type { ContainerFacts } from "../../plugins/index.ts";
+import type { ContainerRoutes } from "../container-routes/container-routes.ts";
 
 const mainTable = 254;
 const firstTable = 7200;
 /** rtm_protocol "boot": routes inside the container belong to the container. */
 const protocol = 3;
 
-export async function addReplyRoutes(kernel: Kernel, pid: number, ips: readonly Ip[]): Promise<void> {
+interface RouteOptions {
+  readonly kernel: Kernel;
+  readonly isInternal: (network: string) => boolean;
+  readonly routes: (isNeeded: boolean) => Promise<ContainerRoutes> | undefined;
+}
+
+/** Also asks for the routes into the fabric, which a container needs beside another driver's default route. */
+export async function addRoutes(
+  { kernel, isInternal, routes }: RouteOptions,
+  { pid, attachments, otherAddresses = [] }: ContainerFacts,
+): Promise<void> {
+  const isForeign = otherAddresses.length > 0;
+  const all = attachments.flatMap(({ addresses }) => addresses);
+  await (await routes(isForeign))?.follow(pid, all, isForeign);
+  const ips = attachments.flatMap(({ network, addresses }) => (isInternal(network) ? [] : addresses));
+  await addReplyRoutes(kernel, pid, ips);
+}
+
+async function addReplyRoutes(kernel: Kernel, pid: number, ips: readonly Ip[]): Promise<void> {
   const container = await kernel.inside(`/proc/${pid}/ns/net`);
   try {
     for (const ip of ips) await applyAll(container, await replyOperations(container, ip));

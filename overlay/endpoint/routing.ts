@@ -153,7 +153,7 @@ function replyRoutes(
           linkIndex === index && scope === scopeUniverse && familyOf(ip) === family,
       )
       .map(({ ip }) => ip)
-      .filter((ip) => !rules.some(({ from }) => from === hostCidr(ip)));
+      .filter((ip) => !rules.some(({ from, table }) => from === hostCidr(ip) && table !== mainTable));
     if (!route || ips.length === 0) return [];
     const table = tables.next().value;
     const { linkIndex: _, metric: _metric, ...copied } = route;

@@ -73,7 +73,9 @@ export function endWithThisProcess(root: number | undefined, killAfterMs: number
     process.stderr.write("heddle: the command is not watched, and would outlive a killed lock\n");
   watcher.on("error", warn).unref();
   watcher.stdin.on("error", () => undefined);
-  return () => void watcher.stdin.end("\n");
+  return () => {
+    watcher.stdin.end("\n");
+  };
 }
 
 function isRunning({ pid, started }: Process): boolean {

@@ -33,7 +33,7 @@ export function upgradeBackend(options: FinishOptions): UpgradeBackend {
       ? refusal("a recovery is running", "complete it first; see `heddle recover status`")
       : obstacleOf(old);
     if (obstacle) return { state, old, obstacle };
-    const fault = (await Promise.all(migrations.map((each) => each.obstacle?.()))).find(Boolean);
+    const fault = (await Promise.all(migrations.flatMap((each) => each.obstacle?.() ?? []))).find(Boolean);
     return { state, old, obstacle: fault && refusal(fault.summary, fault.fix) };
   }
 

@@ -38,7 +38,7 @@ export interface Observed {
   readonly rules: readonly Rule[];
 }
 
-const table = 7199;
+const fabricTable = 7199;
 /** After the rules of further interfaces, which begin at 7200. */
 const priorities = { replies: 7997, specific: 7998, fabric: 7999 } as const;
 /** rtm_protocol "boot": routes inside the container belong to the container. */
@@ -73,15 +73,20 @@ export function planRoutes(
       : [
           ...sources.map(({ ip }) => ({ ...toMain, priority: priorities.replies, from: hostCidr(ip) })),
           { ...toMain, priority: priorities.specific, suppressPrefix: 0 },
-          { family, priority: priorities.fabric, table, protocol },
+          { family, priority: priorities.fabric, table: fabricTable, protocol },
         ];
   const current = {
-    routes: observed.routes.flatMap(({ to, linkIndex: link, via, table: own }) =>
-      own === table && link !== undefined && via ? { to, link, via } : [],
+    routes: observed.routes.flatMap(({ to, linkIndex: link, via, table }) =>
+      table === fabricTable && link !== undefined && via ? { to, link, via } : [],
     ),
     rules: observed.rules.filter(({ priority }) => Object.values<number>(priorities).includes(priority)),
   };
-  const shared = { type: "unicast", table, protocol, ...(family === 4 && { onlink: true }) } as const;
+  const shared = {
+    type: "unicast",
+    table: fabricTable,
+    protocol,
+    ...(family === 4 && { onlink: true }),
+  } as const;
   return [
     ...without(current.rules, rules).map((rule) => ({ op: "rule.delete", rule }) as const),
     ...without(current.routes, routes).map(

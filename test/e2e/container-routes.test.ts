@@ -87,7 +87,8 @@ test("its port on the bridge answers a container of the shared network", () => {
 test("it reaches a shared network that is created later, and no isolated one", async () => {
   createNetwork("later", 93, "shared");
   createNetwork("vault", 94, "isolated");
-  const [later, vault] = [lab.run(h1, "later", "late"), lab.run(h1, "vault", "closed")];
+  const later = lab.run(h1, "later", "late");
+  const vault = lab.run(h1, "vault", "closed");
   await lab.reaches(both, later.ipv4, later.ipv6);
   expect(await lab.answered([both, vault.ipv4], [both, vault.ipv6])).toEqual([]);
 });

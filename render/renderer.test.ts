@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../api/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { startApi, until } from "../test/fixtures/api.ts";
+import { firstToken, startApi, until } from "../test/fixtures/api.ts";
 import type { Render } from "./author.ts";
 import { evaluate, type Files } from "./evaluate/evaluate.ts";
 import { Renderer, type RendererOptions } from "./renderer.ts";
@@ -97,10 +97,10 @@ test("repeats a failed publication without a change, and logs its error once", a
 describe("with ACLs", () => {
   /** Returns a renderer whose token has these rules. The fabric has the key `app/workers` and the service `web`. */
   async function withRules(Rules: string, render: Render) {
-    const { client, http } = await startApi({ acl: "deny", heartbeatEveryMs: 20 });
+    const { handle, http } = await startApi({ acl: "deny", heartbeatEveryMs: 20 });
     const clientOf = ({ SecretID }: { SecretID: string }) =>
       new ApiClient({ kind: "tcp", host: "127.0.0.1", port: http.port }, { token: SecretID });
-    const admin = clientOf(await client.json("PUT", "/v1/acl/bootstrap"));
+    const admin = clientOf({ SecretID: await firstToken({ handle }) });
     await admin.kvPut("app/workers", "16");
     await admin.send("PUT", "/v1/agent/service/register", JSON.stringify({ Name: "web", Port: 80 }));
     const { ID } = await admin.json<{ ID: string }>("PUT", "/v1/acl/policy", { Name: "render", Rules });

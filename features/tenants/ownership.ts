@@ -125,7 +125,7 @@ export const ownedKinds = [
     keys: ["tenant-names/"],
   },
   {
-    what: "a host name in a rule of Traefik",
+    what: "a host name, or the name of a router, service or middleware, in Traefik",
     owner: "the first owner that registers it",
     seenBy: "its tenant; a refusal tells others that it is taken",
     atEnd: "Another tenant gets it a day after the last instance, or when its tenant is removed.",

@@ -17,12 +17,14 @@ import { heldHostsPrefix } from "../acl/acl-codec.ts";
 import { heldNamesPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { heldNameLimits } from "./held-name-limits.ts";
-import { claimsOf, claimsOfOwner } from "./traefik-tags.ts";
+import { claimsOf, claimsOfOwner, operatorHolder } from "./traefik-tags.ts";
 
 type Catalog = Pick<RegistryReads, "tenancy" | "onChange" | "serviceNames" | "hasInstance" | "service">;
 
 export interface NameKind {
   readonly prefix: string;
+  /** Holds the names of the operator's services; absent if they are not held. */
+  readonly operator?: TenantRecord;
   /** Returns the names that the instances of a service use now. */
   namesOf(registry: Catalog, service: string): readonly string[];
   /** Returns a function that tells whether an instance of the tenant uses a name now. */
@@ -40,9 +42,10 @@ export const serviceNames: NameKind = {
 
 export const traefikNames: NameKind = {
   prefix: heldHostsPrefix,
+  operator: operatorHolder,
   namesOf: (registry, name) => registry.service(name).flatMap(({ service }) => claimsOf(service)),
   usedBy(registry, tenant) {
-    const claims = claimsOfOwner(registry, (owner) => owner === tenant);
+    const claims = claimsOfOwner(registry, (owner = operatorHolder.name) => owner === tenant);
     return (name) => claims.has(name);
   },
 };
@@ -127,7 +130,8 @@ export class NameHolder {
 
   #see(service: string): void {
     const { registry } = this.#options;
-    const tenant = registry.tenancy.tenants.get(registry.tenancy.ofName(service) ?? "");
+    const owner = registry.tenancy.ofName(service);
+    const tenant = owner === undefined ? this.#kind.operator : registry.tenancy.tenants.get(owner);
     if (!tenant) return;
     for (const name of this.#kind.namesOf(registry, service)) {
       const key = this.#prefixOf(tenant) + name;
@@ -170,7 +174,8 @@ export class NameHolder {
   #endings(name: string, own: readonly HeldName[], isSweep: boolean): readonly Write[] {
     const { registry, ages } = this.#options;
     const { nameHoldMs, unusedNamesMax } = heldNameLimits;
-    const tenant = registry.tenancy.tenants.get(name);
+    const { operator } = this.#kind;
+    const tenant = name === operator?.name ? operator : registry.tenancy.tenants.get(name);
     // A damaged record of a tenant has no time, and the names must outlast its repair.
     const isCurrent = ({ key }: HeldName) =>
       tenant !== undefined && (tenant.createdAtMs === 0 || key.startsWith(this.#prefixOf(tenant)));
@@ -206,7 +211,7 @@ export class NameHolder {
       // An instance that has come during the write found the previous record.
       const { registry } = this.#options;
       for (const service of gone.size > 0 ? registry.serviceNames().keys() : [])
-        if (gone.has(registry.tenancy.ofName(service) ?? "")) this.#see(service);
+        if (gone.has(registry.tenancy.ofName(service) ?? operatorHolder.name)) this.#see(service);
     }
   }
 }

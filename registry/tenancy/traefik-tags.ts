@@ -2,7 +2,7 @@
  * The rules for tags that configure Traefik, of which one serves all tenants.
  *
  * - A host name, and the name of a router, service or middleware, belongs to the first owner that registers it. Traefik would
- *   merge the services of one name. A tenant keeps its names during a deployment, because name-holder.ts records them.
+ *   merge the services of one name. An owner keeps its names during a deployment, because name-holder.ts records them.
  * - A tenant's routers match only literal host names, and lead only into its own networks.
  *
  * Cost: one pass over all instances for a name that its tenant does not hold yet.
@@ -14,6 +14,9 @@ import { heldHostsPrefix } from "../acl/acl-codec.ts";
 import { parseContainerService, type ServiceRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { hostOfUrl } from "./tenant-services.ts";
+
+/** Holds the operator's names. No tenant can have its name. */
+export const operatorHolder: TenantRecord = { name: "-", createdAtMs: 0, quotas: {} };
 
 type Tagged = Pick<ServiceRecord, "name" | "tags">;
 
@@ -122,10 +125,11 @@ export function assertOwnRoutes(
   if (open) throw refusal(open);
   const holds = (owner: TenantRecord, claim: string) =>
     acl.revisionOf(`${heldHostsPrefix}${identityOf(owner)}/${claim}`) > 0;
-  const isHeld = (claim: string) => tenancy.tenants.values().some((owner) => holds(owner, claim));
-  // The operator may share a tenant's host name on purpose, and has no records.
-  const doubtful = claimsOf(service).filter((claim) =>
-    tenant ? !holds(tenant, claim) : claim.includes("/") && isHeld(claim),
+  const isHeld = (claim: string) =>
+    holds(operatorHolder, claim) || tenancy.tenants.values().some((owner) => holds(owner, claim));
+  // The operator may share a tenant's host name on purpose.
+  const doubtful = claimsOf(service).filter(
+    (claim) => !holds(tenant ?? operatorHolder, claim) && (tenant || (claim.includes("/") && isHeld(claim))),
   );
   if (doubtful.length === 0) return;
   const own = claimsOfOwner(registry, (owner) => owner === tenant?.name);

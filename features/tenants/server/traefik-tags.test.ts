@@ -169,3 +169,17 @@ test("a fabric of the previous release keeps such a router until the finish, who
   expect(registry.servicesOfNode("n1").map(({ id }) => id)).toEqual(["genomics-web"]);
   expect(await migration.plan()).toEqual([]);
 });
+
+test("the operator keeps its names while it has no instance", async () => {
+  const { register, registry, store, ask, root } = await open();
+  const { NameHolder, traefikNames } = await loadNameHolder();
+  const onFailure = (error: unknown) => expect.unreachable(String(error));
+  const ages = new RunningTime(store, clock);
+  const holder = new NameHolder({ store, registry, clock, ages, onFailure }, traefikNames);
+  onTestFinished(() => holder.close());
+  await register("root", "Host(`www.example`)");
+  await expect.poll(() => registry.acl.revisionOf("tenant-hosts/-/0/www.example")).toBeGreaterThan(0);
+  await ask(root, "PUT", "/v1/catalog/deregister", { Node: "n1", ServiceID: "root-web" });
+  expect((await register("genomics", "Host(`www.example`)")).text).toContain("has another owner");
+  expect(await register("root", "Host(`www.example`)")).toMatchObject({ status: 200 });
+});

@@ -91,7 +91,7 @@ export function decideQuery(
     among.flatMap(domainPatternsOf).some((pattern) => matchesDomainName(pattern, name))
       ? []
       : among.filter(({ limitsQueries }) => limitsQueries);
-  const selecting = policies.filter((policy) => policy.egress && selects(policy, endpoint));
+  const selecting = applying(policies, endpoint, "egress");
   const enforced = refusing(selecting.filter(isEnforced));
   if (enforced.length > 0) return { kind: "refused", policies: enforced };
   const audited = refusing(selecting);
@@ -111,7 +111,7 @@ function decideByAll(
   if (from.ip === to.ip) return { kind: "open" };
   const [own, peer] = direction === "egress" ? [from, to] : [to, from];
   if (own.pod === "unknown") return { kind: "refused", policies: [] };
-  const selecting = policies.filter((policy) => policy[direction] !== undefined && selects(policy, own));
+  const selecting = applying(policies, own, direction);
   if (selecting.length === 0) return { kind: "open" };
   for (const policy of selecting) {
     const rules = policy[direction] ?? [];
@@ -121,7 +121,19 @@ function decideByAll(
   return { kind: "refused", policies: selecting };
 }
 
-/** Whether the policy applies to an endpoint: as a container of its network, or as a pod of its namespace. */
+/** Returns the policies that judge one direction of an endpoint. Policies add up, so the labels of its image count only while no other policy is enforced. */
+export function applying(
+  policies: readonly NetworkPolicy[],
+  endpoint: PeerCandidate,
+  direction: "egress" | "ingress",
+): readonly NetworkPolicy[] {
+  const all = policies.filter((policy) => policy[direction] !== undefined && selects(policy, endpoint));
+  const { ownLabels: labels } = endpoint;
+  const own = labels ? all.filter((policy) => selects(policy, { ...endpoint, labels })) : all;
+  return own.some(isEnforced) ? own : all;
+}
+
+/** Whether the policy can apply to an endpoint: as a container of its network, or as a pod of its namespace. */
 export function selects(policy: NetworkPolicy, endpoint: PeerCandidate): boolean {
   const { network, pod } = endpoint;
   if (policy.network === network)

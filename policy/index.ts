@@ -2,7 +2,7 @@
  * Network policies: their model, their Kubernetes form, and the reference implementation of their meaning.
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
-export { allows, decide, decideAudit, decideQuery, type PolicyEnd, selects } from "./allows.ts";
+export { allows, applying, decide, decideAudit, decideQuery, type PolicyEnd, selects } from "./allows.ts";
 export { isOwnAnnotation } from "./annotations.ts";
 export {
   domainPattern,

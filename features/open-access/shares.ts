@@ -3,7 +3,11 @@ import * as z from "zod";
 
 /** In the report of a node: the containers whose services the finish would change. */
 export const openServicesShare = "open-services";
-export const openServicesShape = z.object({ variables: z.array(z.string()), images: z.array(z.string()) });
+export const openServicesShape = z.object({
+  variables: z.array(z.string()),
+  images: z.array(z.string()),
+  checks: z.array(z.string()),
+});
 
 /** In the report of a node: the addresses that have read the catalog without a token since the agent started. */
 export const openReadersShare = "open-readers";

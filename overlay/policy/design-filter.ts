@@ -5,10 +5,10 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import {
+  applying,
   isOfCluster,
   type Labels,
   labelSetsOf,
-  matchesLabels,
   type NetworkPolicy,
   parseScope,
   SelectorIndex,
@@ -234,11 +234,13 @@ export class FilterDesigner {
     const key = labelled.memberLabels ?? labelled.ownLabels ?? labelled.labels ?? noLabels;
     const known = policies.chains.get(key);
     if (known) return known;
-    const selecting = labelSetsOf(labelled).flatMap((labels) =>
-      policies.index.candidates(labels).filter((policy) => matchesLabels(policy.endpoints, labels)),
-    );
+    const candidates = new Set(labelSetsOf(labelled).flatMap((labels) => policies.index.candidates(labels)));
+    // All these policies have one scope.
+    const { labels, ownLabels, memberLabels } = labelled;
+    const network = policies.all[0]?.network;
+    const selecting = applying([...candidates], { network, labels, ownLabels, memberLabels }, direction);
     const made = endpointChain(
-      [...new Set(selecting)].map((policy) => this.#chain(policy, direction, networks)),
+      selecting.map((policy) => this.#chain(policy, direction, networks)),
       direction,
     );
     policies.chains.set(key, made);

@@ -251,3 +251,21 @@ describe("a policy in audit mode", () => {
     expect(filter.status.recordingProblem).toBeDefined();
   });
 });
+
+test("a label of the image restricts an open container, and gives a restricted one nothing", async () => {
+  const toServer = writtenPolicy("a", "web", {
+    ...ofWeb,
+    egress: [{ to: [{ ipBlock: { cidr: `${server}/32` } }] }],
+  });
+  const denial = writtenPolicy("a", "deny", { podSelector: {}, policyTypes: ["Egress"] });
+  const reachedWith = async (ownLabels: object, ...policies: readonly NetworkPolicy[]) => {
+    const endpoints = all.map((each) => (each.name === "a1" ? { ...each, ownLabels } : each));
+    await apply(policies, endpoints);
+    expect(rig.probe()).toEqual(expected(policies, 4, endpoints));
+    return ["outside", "a2"].filter((to) => rig.probe().includes(`a1 ${to}:80`));
+  };
+  await start();
+  expect(await reachedWith({}, toServer)).toEqual(["outside"]);
+  expect(await reachedWith({}, toServer, denial)).toEqual([]);
+  expect(await reachedWith({ app: "web" }, toServer, denial)).toEqual(["outside"]);
+});

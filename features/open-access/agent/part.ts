@@ -61,8 +61,10 @@ export const openServicesPart = agentPart({
         const all = isOpen() ? registrars.map((registrar) => registrar.ignoredRequests()) : [];
         const variables = all.flatMap((each) => each.variables).slice(0, namesMax);
         const images = all.flatMap((each) => each.images).slice(0, namesMax);
+        const checks = all.flatMap((each) => each.checks).slice(0, namesMax);
+        const services = { variables, images, checks };
         return {
-          ...(variables.length + images.length > 0 && { [openServicesShare]: { variables, images } }),
+          ...(Object.values(services).flat().length > 0 && { [openServicesShare]: services }),
           ...(isOpen() && readers.size > 0 && { [openReadersShare]: [...readers] }),
           ...(isOpen() && guard && options.aclToken?.current && { [openBorrowersShare]: [...borrowers] }),
         };

@@ -104,7 +104,7 @@ export function closeOpenAccess({
 
 /** The agents apply these changes themselves, when their view has the new level. */
 export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeReports, "share">): Migration {
-  const sentence = (cause: "variables" | "images", describe: (containers: string) => string) => {
+  const sentence = (cause: "variables" | "images" | "checks", describe: (containers: string) => string) => {
     const containers = registry.nodes().flatMap(({ name }) => {
       const names = reports.share(name, openServicesShare, openServicesShape)?.value[cause] ?? [];
       return names.length > 0 ? `${names.join(", ")} on ${name}` : [];
@@ -128,6 +128,11 @@ export function closeOpenServices(registry: RegistryReads, reports: Pick<NodeRep
         "images",
         (containers) =>
           `Ignore the labels and variables that these containers have from their images, which changes or removes their services: ${containers}. To keep them, first recreate each with the label \`heddle.from-image=true\`.`,
+      ),
+      ...sentence(
+        "checks",
+        (containers) =>
+          `Remove the services of these containers, which have a check that Heddle cannot run: ${containers}. To keep them, first recreate each without the setting that \`heddle status\` calls unknown.`,
       ),
     ],
     apply: async () => undefined,

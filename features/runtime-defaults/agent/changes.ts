@@ -1,7 +1,7 @@
 /** Lists what the finish of the upgrade changes for the containers of this node. */
 import type { ContainerNames, Dataplane } from "../../../daemon/agent/index.ts";
 import { containerName, type DockerLabels, loadInstalledLists } from "../../../plugins/index.ts";
-import { type FurtherLabels, GroupIndex, type NetworkPolicy, selects } from "../../../policy/index.ts";
+import { applying, type FurtherLabels, GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
 import { labelsOfEndpoint } from "../../policy/agent/local-endpoints.ts";
 import type { RuntimeChanges } from "../question.ts";
 
@@ -22,7 +22,8 @@ export async function answerChanges({ dataplane, cni, policies, docker, names }:
     const effect = (further: FurtherLabels) => {
       const candidate = { network, labels, ...further };
       const groups = GroupIndex.of(policies.all).groupsOf(candidate, true);
-      return `${groups} ${policies.all.map((policy) => selects(policy, candidate))}`;
+      const judging = (["egress", "ingress"] as const).map((each) => applying(policies.all, candidate, each));
+      return JSON.stringify([groups, judging.map((own) => own.map(({ name }) => name))]);
     };
     return {
       name: (address && names.at(address.ip)?.name) ?? containerName(request),

@@ -87,9 +87,9 @@ export class DockerLabels {
   learnMembers(engine: "docker" | "podman", running: readonly ContainerFacts[]): void {
     const key = membersPrefix + engine;
     const members: Record<string, Labels[]> = {};
-    for (const { labels, networkOwner: owner } of running)
+    for (const { networkOwner: owner, ...member } of running)
       for (const id of owner ? [owner.id, ...(owner.endpointIds ?? [])] : [])
-        members[id] = [...(members[id] ?? []), labels];
+        members[id] = [...(members[id] ?? []), ownLabelsOf(member)];
     if (isDeepStrictEqual(members, this.#members.get(key) ?? {})) return;
     this.#members.set(key, members);
     this.#write([putRecord(key, members)]);

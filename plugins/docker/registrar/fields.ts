@@ -108,6 +108,11 @@ export function readFields(labels: Settings, environment: Settings): ServiceFiel
   return { common: table.common, byPort: table.byPort, isNamed, asRegistrator, hasMetaVariables, unknown };
 }
 
+/** Returns a setting that is meant as a check, which the service would lack. */
+export function unknownCheckOf({ unknown }: ServiceFields): string | undefined {
+  return unknown.find((name) => /[._]check([._]|$)/i.test(name));
+}
+
 export function isIgnored(fields: Fields): boolean {
   const value = fields.get("ignore") ?? "";
   return value !== "" && !/^(false|0|no|off)$/i.test(value);

@@ -367,3 +367,16 @@ test("the label heddle.prefer becomes metadata, and another value than zone is a
   );
   expect(plan("paris").problems).toMatchObject([{ fix: "write heddle.prefer=zone" }]);
 });
+
+test.each(["heddle.check.htp", "SERVICE_CHECK_GRPC"])(
+  "a service is not registered without its check %s",
+  (name) => {
+    const facts = { labels: { "heddle.service": "web", [name]: "/" }, attachments: [shop] };
+    expect(services(facts)).toMatchObject({
+      shown: [],
+      problems: expect.arrayContaining([expect.stringContaining(`cannot run the check ${name}`)]),
+    });
+    const { registrations } = planContainer({ ...plain, ...facts }, { ...options, isOpen: true });
+    expect(registrations.map(({ kind }) => kind)).toContain("service");
+  },
+);

@@ -36,7 +36,7 @@ import {
 } from "./container-tenant.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf, swarmNames } from "./facts.ts";
-import { type Fields, isIgnored, readFields, type ServiceFields } from "./fields.ts";
+import { type Fields, isIgnored, readFields, type ServiceFields, unknownCheckOf } from "./fields.ts";
 import { assertHasNetwork, inSharedNetwork, outerPort, type Place, placeOf, showPort } from "./place.ts";
 import { assertRoutable, planRoute, runningCheck, unenabledProblems, withTraefikFields } from "./traefik.ts";
 import { allServicesHave, isRouted, urlSetting } from "./traefik-labels.ts";
@@ -53,6 +53,8 @@ export interface PlanOptions {
   readonly copiesTraefikLabels?: boolean | undefined;
   /** Returns the container without the labels and variables that do not count. Absent: all count. */
   readonly requested?: ((container: ContainerFacts) => ContainerFacts) | undefined;
+  /** True until the upgrade is finished. */
+  readonly isOpen?: boolean | undefined;
   readonly isUndecided?: ((container: ContainerFacts) => boolean) | undefined;
   /** Returns true for a network with the isolation `internal`. */
   readonly isInternal?: ((network: string) => boolean) | undefined;
@@ -134,10 +136,18 @@ export function planContainer(container: ContainerFacts, planOptions: PlanOption
   };
   attempt(() => {
     if (isIgnored(fields.common)) return;
-    if (options.isUndecided?.(container)) {
+    if (!options.isOpen && options.isUndecided?.(container)) {
       problems.push({
         summary: "it has no service, because its image has further settings for services",
         fix: "recreate it with the label heddle.from-image=true to use them, or heddle.from-image=false to ignore them",
+      });
+      return;
+    }
+    const check = options.isOpen ? undefined : unknownCheckOf(given);
+    if (check) {
+      problems.push({
+        summary: `it has no service, because Heddle cannot run the check ${shownName(check)}`,
+        fix: "recreate it without that setting, or with a check such as heddle.check.tcp",
       });
       return;
     }

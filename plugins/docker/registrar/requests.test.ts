@@ -74,13 +74,14 @@ test("ignoredRequests() names only the containers whose services differ", () => 
   const containers = [
     { ...started(), name: "brought" },
     { name: "variable", labels: {}, environment: { SERVICE_NAME: "web" } },
+    { name: "typo", labels: { "heddle.service": "web", "heddle.check.htp": "/" }, environment: {} },
     { name: "no service", labels: {}, environment: { SERVICE_PORT: "80" } },
     { name: "label", labels: { "heddle.service": "web" }, environment: {} },
   ];
   const ignored = (readsVariables: boolean) =>
     ignoredRequests(containers, { readsVariables, readsTraefik: false });
-  expect(ignored(false)).toEqual({ variables: ["variable"], images: ["brought"] });
-  expect(ignored(true)).toEqual({ variables: [], images: ["brought"] });
+  expect(ignored(false)).toEqual({ variables: ["variable"], images: ["brought"], checks: ["typo"] });
+  expect(ignored(true)).toEqual({ variables: [], images: ["brought"], checks: ["typo"] });
 });
 
 test("an image that the engine has lost is still known after a restart", async () => {

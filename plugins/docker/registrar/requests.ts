@@ -8,7 +8,7 @@ import { hash } from "node:crypto";
 import * as z from "zod";
 import { someOf } from "../../../base/text/index.ts";
 import { type ContainerFacts, environmentOf } from "./facts.ts";
-import { isIgnored, readFields } from "./fields.ts";
+import { isIgnored, readFields, unknownCheckOf } from "./fields.ts";
 import { isRouted } from "./traefik-labels.ts";
 
 type Settings = Pick<ContainerFacts, "labels" | "environment">;
@@ -91,6 +91,7 @@ export function ownLabelsOf({
 export interface IgnoredRequests {
   readonly variables: readonly string[];
   readonly images: readonly string[];
+  readonly checks: readonly string[];
 }
 
 /** Returns the services that the settings ask for, as a text to compare; "" for none. */
@@ -119,6 +120,9 @@ export function ignoredRequests(all: readonly Container[], rules: RequestRules):
   return {
     variables: differing((facts) => asRequested(facts, rules.readsVariables), withVariables).sort(),
     images: differing(withVariables, (facts) => facts).sort(),
+    checks: all.flatMap((facts) =>
+      unknownCheckOf(readFields(facts.labels, facts.environment)) ? facts.name : [],
+    ),
   };
 }
 

@@ -8,7 +8,7 @@ export function defineEncryption(program: Command): void {
       define(
         program,
         "encryption",
-        "show or set whether nodes must use WireGuard between public addresses",
+        "show or set whether nodes must use WireGuard between public addresses, and while a tenant has a machine",
         "heddle encryption",
         "heddle encryption on",
       ),

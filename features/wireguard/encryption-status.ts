@@ -108,7 +108,9 @@ function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionF
       return {
         code,
         summary: `a tenant's machine could forge the packets of ${nodesOf(paths)}: ${ownFault?.summary ?? "WireGuard has not connected the nodes"}`,
-        fix: ownFault?.fix ?? `apply the fixes of \`heddle doctor\` here and on ${first.node}`,
+        fix:
+          ownFault?.fix ??
+          `apply the fixes of \`heddle doctor\` here and on ${first.node}, or forget that node if it is gone`,
       };
     case "handshake":
       return ownFault

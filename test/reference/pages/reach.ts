@@ -19,7 +19,7 @@ export function page(): string {
         ...receivers.map((to) => words.get(reachesByDefault(from, to)) ?? ""),
       ]),
     ),
-    "You can open a network to [Docker's bridges](../guides/networks.md#dockers-bridges), [routed clients](../guides/networks.md#routed-clients) and " +
+    "A tenant's containers also reach port 53 of the site's addresses, because Docker gives them the resolvers of their host. You can open a network to [Docker's bridges](../guides/networks.md#dockers-bridges), [routed clients](../guides/networks.md#routed-clients) and " +
       "[the metadata of clouds](../guides/networks.md#deny-outside-ranges), and [a range of your site](../guides/tenants.md#open-a-range-of-your-site) to a tenant. " +
       "A fabric of release 0.10.0 gets these defaults when you [finish its upgrade](../operations/upgrade.md#finish-the-upgrade).",
   ]);

@@ -51,6 +51,8 @@ export interface RemoteTunnel {
   readonly carriesFrames?: true;
   /** The way leads over public addresses, or a tenant's machine could forge its packets, so no backend but `bgp` may take it without WireGuard. */
   readonly isSealed?: true;
+  /** One of the two nodes is a tenant's machine, whose packets a closed direct path would refuse (`closesDirect`). */
+  readonly avoidsDirect?: true;
   /** The ports of the two nodes that must be open for a handshake, in words. */
   readonly ports?: string;
 }

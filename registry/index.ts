@@ -289,6 +289,7 @@ export {
   type EncryptionSetting,
   encryptionKey,
   encryptionOf,
+  hasGuard,
   readEncryption,
   writeEncryption,
 } from "./wireguard/encryption-setting.ts";

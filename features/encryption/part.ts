@@ -1,4 +1,5 @@
 /** The server's part behind `heddle encryption`. The agents apply the setting in features/wireguard. */
+import { Runner } from "../../base/clock/index.ts";
 import {
   levelPart,
   nodeReportsPart,
@@ -19,11 +20,33 @@ export const encryptionPart = serverPart({
     reports: nodeReportsPart,
     questions: questionsPart,
   },
-  open(_context, { storage: { store }, catalog: { registry, writer }, level, reports, questions }) {
+  open(
+    { clock, log, teardown },
+    { storage: { store }, catalog: { registry, writer }, level, reports, questions },
+  ) {
+    const guard = async () => {
+      if (registry.acl.isRaised) await (await import("./guard.ts")).keepGuard(store, registry);
+    };
+    const action = "record that a tenant has a machine";
+    const runner = new Runner({
+      action,
+      clock,
+      pass: guard,
+      retryMs: 5000,
+      onFailure: (error) => log.warn({ error }, action),
+    });
+    const unsubscribe = registry.onChange(({ topics }) => {
+      if ((topics.has("nodes") || topics.has("acl")) && !registry.tenancy.isEmpty) runner.request();
+    });
+    teardown.add("guard of encryption", () => {
+      unsubscribe();
+      return runner.close();
+    });
     const backend: EncryptionBackend = {
       read: async () => ({ setting: (await readEncryption(store)).setting, earlierNodes: [] }),
       async write(desired) {
         await store.txn({ success: [writeEncryption(desired)] });
+        await guard();
         return backend.read();
       },
     };

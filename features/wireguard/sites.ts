@@ -104,6 +104,7 @@ export class Sites {
   /** Adds the members of the mesh. A node outside of it keeps its routes only if VXLAN is open. */
   withTunnels(remotes: readonly RemoteNode[], tunnels: ReadonlyMap<string, Tunnel>): RemoteNode[] {
     const known = new Map(remotes.map((remote) => [remote.name, remote]));
+    const ownTenant = this.view.nodes.get(this.self.name)?.fabric?.tenant;
     const members = [...tunnels].flatMap(([name, tunnel]) => {
       const fabric = this.#nodes.get(name);
       if (!fabric) return [];
@@ -115,6 +116,7 @@ export class Sites {
         ...(this.view.isGuarded &&
           (rule === "open" || rule === "proof") && { carriesFrames: true as const, isSealed: true as const }),
         ...(rule === "sealed" && { isSealed: true as const }),
+        ...(this.view.isGuarded && (fabric.tenant ?? ownTenant) && { avoidsDirect: true as const }),
       };
       return [{ ...(known.get(name) ?? { ...fabric, name, prefixes: [] }), tunnel: { ...tunnel, ...facts } }];
     });

@@ -16,6 +16,11 @@ export function encryptionOf(record: unknown, isRaised = false): EncryptionSetti
   return (record as { readonly setting?: unknown } | null)?.setting === "off" ? "off" : "on";
 }
 
+/** True if a tenant has had a machine since encryption was last turned on. That machine may still be on the LAN. */
+export function hasGuard(record: unknown): boolean {
+  return (record as { readonly isGuarded?: unknown } | null | undefined)?.isGuarded === true;
+}
+
 /** `isStrict`: no path between public addresses falls back to plain text. @throws STORE_UNAVAILABLE */
 export async function readEncryption(
   store: Store,

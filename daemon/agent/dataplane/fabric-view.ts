@@ -34,6 +34,7 @@ import {
   type EncryptionSetting,
   encryptionKey,
   encryptionOf,
+  hasGuard,
   type NodeRecord,
   nodesPrefix,
 } from "../../../registry/index.ts";
@@ -44,7 +45,7 @@ import { untrustedNodes } from "./untrusted-nodes.ts";
 export interface FabricView {
   /** The fabric has the level of this release: it is new, or its upgrade is finished. */
   readonly isRaised: boolean;
-  /** A tenant's machine, even a revoked one, could forge plain packets between nodes, so all nodes use WireGuard. */
+  /** A tenant's machine, even a former one, could forge plain packets between nodes, so all nodes use WireGuard. */
   readonly isGuarded: boolean;
   /** With the defaults of that level. */
   readonly networks: ReadonlyMap<string, NetworkRecord>;
@@ -153,7 +154,10 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
     tenancy,
     encryption,
     isGuarded:
-      isRaised && encryption === "on" && nodes.values().some(({ fabric }) => fabric?.tenant !== undefined),
+      isRaised &&
+      encryption === "on" &&
+      (hasGuard(items.get(encryptionKey)) ||
+        nodes.values().some(({ fabric }) => fabric?.tenant !== undefined)),
     damaged,
   };
 }

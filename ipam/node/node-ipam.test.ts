@@ -175,15 +175,23 @@ test("allocate() skips addresses in quarantine, and reuses them after 30 s", asy
 
 test("a held quarantine ends 30 s after the hold", async () => {
   const ips = [only(await ask("c1", undefined, "tiny")), only(await ask("c2", undefined, "tiny"))];
-  let holds = true;
+  let holds = ["tiny"];
   ipam.holdQuarantines(() => holds);
   await ipam.release("tiny", ownerOf("c1"));
   await clock.advance(60_000);
   await expect(ask("c3", undefined, "tiny")).rejects.toThrow(/1 in quarantine/);
-  holds = false;
+  holds = [];
   await clock.advance(29_999);
   await expect(ask("c3", undefined, "tiny")).rejects.toThrow(/1 in quarantine/);
   await clock.advance(1);
+  expect(only(await ask("c3", undefined, "tiny"))).toBe(ips[0]);
+});
+
+test("a hold in another network delays no quarantine", async () => {
+  const ips = [only(await ask("c1", undefined, "tiny")), only(await ask("c2", undefined, "tiny"))];
+  ipam.holdQuarantines(() => ["web"]);
+  await ipam.release("tiny", ownerOf("c1"));
+  await clock.advance(30_000);
   expect(only(await ask("c3", undefined, "tiny"))).toBe(ips[0]);
 });
 

@@ -77,8 +77,8 @@ export class NodeIpam {
   #wasOpen: boolean;
   #timer: Timer | undefined;
   #kept: () => ReadonlySet<Ip> = () => new Set();
-  #holds = () => false;
-  #heldUntilMs = Number.NEGATIVE_INFINITY;
+  #holds: () => readonly string[] = () => [];
+  #held: { readonly networks: ReadonlySet<string>; readonly untilMs: number } | undefined;
 
   private constructor(options: NodeIpamOptions, queue: CommitQueue) {
     this.#options = options;
@@ -98,7 +98,7 @@ export class NodeIpam {
       boot: bootClock.now(),
       quarantineMs,
       marginMs,
-      isHolding: ipam ? ipam.#isHolding(quarantineMs) : false,
+      holding: ipam ? ipam.#holding(quarantineMs) : undefined,
     });
     ipam = new NodeIpam(options, await CommitQueue.open(options.journal, context));
     const action = "maintain the node's blocks";
@@ -148,8 +148,8 @@ export class NodeIpam {
     this.#kept = addresses;
   }
 
-  /** While `holds` returns true, and for the length of a quarantine afterwards, no quarantine ends. */
-  holdQuarantines(holds: () => boolean): void {
+  /** While `holds` returns a network, and for the length of a quarantine afterwards, no quarantine ends there. */
+  holdQuarantines(holds: () => readonly string[]): void {
     this.#holds = holds;
   }
 
@@ -382,10 +382,11 @@ export class NodeIpam {
     });
   }
 
-  #isHolding(quarantineMs: number): boolean {
+  #holding(quarantineMs: number): ReadonlySet<string> | undefined {
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.#holds()) this.#heldUntilMs = nowMs + quarantineMs;
-    return nowMs < this.#heldUntilMs;
+    const networks = new Set(this.#holds());
+    if (networks.size > 0) this.#held = { networks, untilMs: nowMs + quarantineMs };
+    return this.#held && nowMs < this.#held.untilMs ? this.#held.networks : undefined;
   }
 
   #tickMs(): number {

@@ -42,8 +42,8 @@ export interface StepContext {
   readonly wallMs: number;
   readonly boot: BootInstant;
   readonly quarantineMs: number;
-  /** No quarantine ends. */
-  readonly isHolding?: boolean;
+  /** The networks in which no quarantine ends. */
+  readonly holding?: ReadonlySet<string> | undefined;
   /** Replaces the margin that fits the lease. */
   readonly marginMs: number | undefined;
 }

@@ -31,7 +31,7 @@ export const renewalJournalIntervalMs = 5 * 60 * 1000;
 
 export function step(before: NodeState, input: NodeInput, context: StepContext): NodeStep {
   const draft = new StateDraft(before, context);
-  if (!context.isHolding) endQuarantines(draft, context.nowMs);
+  endQuarantines(draft, context);
   const effects = [...dispatch(draft, input, context)];
   return { state: draft.state, changes: draft.changes, effects };
 }
@@ -101,8 +101,10 @@ function isNewClaim(state: NodeState, claim: AnyClaim, known: AnyClaim | undefin
   return claim.epoch === state.nodeLease?.epoch && claim.serial > (known?.serial ?? 0);
 }
 
-function endQuarantines(draft: StateDraft, nowMs: number): void {
-  const over = draft.state.quarantined.values().filter((quarantine) => quarantine.untilMs <= nowMs);
+function endQuarantines(draft: StateDraft, { nowMs, holding }: StepContext): void {
+  const over = draft.state.quarantined
+    .values()
+    .filter(({ untilMs, network }) => untilMs <= nowMs && !holding?.has(network));
   for (const quarantine of [...over.take(endingsPerStepMax)]) {
     draft.drop("rest", quarantine.ip);
     const staticLease = draft.state.statics.get(quarantine.ip);

@@ -8,6 +8,7 @@ import {
   journalPart,
   nodePart,
 } from "../../../daemon/agent/index.ts";
+import { isGroupNetwork, peerGroupsOf } from "../../../policy/index.ts";
 import { containersPart } from "../../docker/part.ts";
 import { NodePods, type PodSource } from "./node-pods.ts";
 import { type NameSource, NodePolicies } from "./node-policies.ts";
@@ -56,9 +57,14 @@ export const policyPart = agentPart({
     });
     policies.restore(teardown);
     // Other nodes admit a released address as its previous container until a server tells them otherwise.
-    dataplane.ipam.holdQuarantines(
-      () => !client.state.connected && policies.all.length > 0 && dataplane.view.nodes.size > 1,
-    );
+    dataplane.ipam.holdQuarantines(() => {
+      const { nodes, networks } = dataplane.view;
+      if (client.state.connected || nodes.size <= 1) return [];
+      const groups = policies.all.flatMap(peerGroupsOf);
+      return [...networks.values()].flatMap((network) =>
+        groups.some((group) => isGroupNetwork(group, network)) ? network.name : [],
+      );
+    });
     return {
       value: policies,
       start: () => policies.start(teardown),

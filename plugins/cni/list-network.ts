@@ -5,6 +5,7 @@
  * or a job knows only the list's name, so the journal keeps a mark (endpoint/network-mark.ts) for that name.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { parseRecord, putRecord, readKeys, type Store } from "../../store/index.ts";
 import { isLeftOver, markOf } from "../endpoint/network-mark.ts";
 import type { NetworkDirectory, Tolerates } from "../endpoint/ports.ts";
@@ -19,13 +20,21 @@ export interface ListOptions {
   readonly tolerates?: Tolerates;
 }
 
+/** `owner` lets a tenant create its network again, and `mark` outlasts the loss of the tenant's record. */
+interface ListMark {
+  readonly mark?: string;
+  readonly owner?: string;
+}
+
 const defaultNetwork = "default";
 
 /** @throws CNI_CONFIG_INVALID, ENDPOINT_TENANT_CONFLICT */
 export async function networkOfList(options: ListOptions, config: CniConfig): Promise<string> {
   const network = chooseNetwork(options, config);
-  const [mark] = await readKeys(options.store, [markKey(config)]);
-  if (!mark || !isLeftOver(parseRecord<string>(mark), options.networks.network(network))) return network;
+  const [item] = await readKeys(options.store, [markKey(config)]);
+  const { mark, owner } = item ? parseRecord<ListMark>(item) : {};
+  const isSameTenant = owner !== undefined && owner === ownerOf(options.networks, network);
+  if (isSameTenant || !isLeftOver(mark, options.networks.network(network))) return network;
   throw new FabricError(
     "ENDPOINT_TENANT_CONFLICT",
     `attach a container: the CNI list "${config.name}" was used for an earlier network, which may have had another owner than "${network}"`,
@@ -45,7 +54,9 @@ export async function markList(
   const key = markKey(config);
   const [mark] = await readKeys(store, [key]);
   if (network && !mark)
-    await store.txn({ success: [putRecord(key, markOf(network))] }).catch(() => undefined);
+    await store
+      .txn({ success: [putRecord(key, { mark: markOf(network), owner: ownerOf(networks, name) })] })
+      .catch(() => undefined);
 }
 
 /** Returns `network` of the configuration, else the network with its name. @throws CNI_CONFIG_INVALID */
@@ -75,6 +86,12 @@ export function chooseNetwork(
 /** The name may be in `ipam` even when Heddle creates the interface. */
 function namedNetwork(config: CniConfig): string | undefined {
   return (isDelegated(config) ? undefined : config.network) ?? config.ipam?.network;
+}
+
+function ownerOf(networks: NetworkDirectory, name: string): string | undefined {
+  const network = networks.network(name);
+  const tenant = network && tenantOfNetwork(network);
+  return tenant && networks.identityOfTenant?.(tenant);
 }
 
 /** An operator may point a list at another network on purpose. */

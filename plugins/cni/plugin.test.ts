@@ -237,6 +237,28 @@ describe("ADD", () => {
     await run("DEL", { ...list, name: "second" });
     expect(fail(await run("ADD", list))).toMatchObject(refusal);
   });
+
+  test("leads into a network that the same tenant has created again", async () => {
+    const startAgent = (createdAtMs: number, owner: string) => {
+      const labels = { "heddle.io/tenant": "web" };
+      const web = {
+        ...rig.networks.network("default"),
+        labels,
+        createdAtMs,
+        generation: Number.MAX_SAFE_INTEGER,
+      };
+      const networks = { network: () => web as never, identityOfTenant: () => owner };
+      plugin = new CniPlugin({ ...rig, networks, clock: systemClock, tolerates: () => true });
+    };
+    const own = { network: "web" };
+    for (const createdAtMs of [1, 2]) {
+      startAgent(createdAtMs, "web/1");
+      await add(own);
+      await run("DEL", own);
+    }
+    startAgent(3, "web/3");
+    expect(fail(await run("ADD", own)).msg).toContain('a new "name"');
+  });
 });
 
 async function exhaust(): Promise<void> {

@@ -40,6 +40,8 @@ export interface NetworkView extends OwnedNetwork {
 
 export interface NetworkDirectory {
   network(name: string): NetworkView | undefined;
+  /** Returns a text that tells a tenant from a later one of the same name. */
+  identityOfTenant?(name: string): string | undefined;
 }
 
 /** Returns true, and notes the flaw for the dry run, while a fabric must still accept what the previous release did. */

@@ -7,12 +7,12 @@ import { type Allocation, Nomad, nomadExamples } from "./nomad.ts";
 import type { ProductionCluster } from "./production-fabric.ts";
 
 /** Its service has neither the tenant's prefix nor an `address_mode`, so Nomad sends the node's address and a published port. */
-const jobOf = (tenant: string) => `
+const jobOf = (tenant: string, list: string) => `
 job "cache" {
   namespace = "${tenant}"
   group "main" {
     network {
-      mode = "cni/${tenant}"
+      mode = "cni/${list}"
       port "http" { to = 8080 }
     }
     service {
@@ -32,6 +32,7 @@ job "cache" {
 export class TenantJobs {
   readonly #cluster: ProductionCluster;
   readonly #server: Nomad;
+  readonly #stopped = new Set<string>();
 
   static async open(cluster: ProductionCluster, host: Host, program: string, tenants: readonly string[]) {
     const { fabric } = cluster;
@@ -50,11 +51,12 @@ export class TenantJobs {
     };
     const server = new Nomad(host, { program, role: "server", token });
     const { list } = cluster.cni(host);
-    // Nomad reads its networks at its start, before these tenants exist.
-    for (const name of tenants) {
-      const plugins = [{ ...list.plugins[0], network: name }];
-      writeFileSync(join(host.confDir, `${name}.conflist`), JSON.stringify({ ...list, name, plugins }));
-    }
+    // Nomad reads its networks at its start, before these tenants exist. A successor needs a list of its own.
+    for (const network of tenants)
+      for (const name of [network, `${network}-successor`]) {
+        const plugins = [{ ...list.plugins[0], network }];
+        writeFileSync(join(host.confDir, `${name}.conflist`), JSON.stringify({ ...list, name, plugins }));
+      }
     const keys = `http://${host.address}:4646/.well-known/jwks.json`;
     await waitFor("Nomad's signing key", () => host.run(["curl", "-sSf", keys]).includes('"kid"'));
     new Nomad(host, { program, role: "client", token });
@@ -84,12 +86,13 @@ export class TenantJobs {
     const role = ["--name", `nomad-${tenant}-tasks`, "--templated-policy", `builtin/tenant:${tenant}`];
     this.#cluster.fabric.ask(server.host, "acl", "role", "create", ...role);
     server.request("PUT", `namespace/${tenant}`, { Name: tenant });
-    await server.submit(jobOf(tenant));
+    await server.submit(jobOf(tenant, this.#stopped.has(tenant) ? `${tenant}-successor` : tenant));
     const [{ NetworkStatus }] = (await server.running(tenant, "cache", 1)) as [Allocation];
     return NetworkStatus.Address;
   }
 
   stop(tenant: string): void {
+    this.#stopped.add(tenant);
     this.#server.request("DELETE", `job/cache?namespace=${tenant}`);
   }
 }

@@ -7,6 +7,7 @@
  * need no agent for that. If its lease has ended meanwhile, the node
  * returns in a new epoch, after it has detached the endpoints whose addresses others have taken (see node-lease-holder.ts).
  */
+
 import { existsSync } from "node:fs";
 import { type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
@@ -15,6 +16,7 @@ import { detach } from "../../../base/defects/index.ts";
 import { faultOfMessage, prefixed } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { problemOfFault } from "../../../base/problems/index.ts";
+import { identityOf } from "../../../base/tenancy/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
 import {
@@ -100,7 +102,7 @@ export class Dataplane {
   readonly reconciler: Reconciler;
   readonly nodeAddress: NodeAddress;
   readonly tenants: EndpointTenants;
-  readonly networks: Pick<BlockSource, "network">;
+  readonly networks: Pick<BlockSource, "network"> & { identityOfTenant(name: string): string | undefined };
   readonly #options: DataplaneOptions;
   readonly #position: FabricPosition;
   /** The attached links that were found with a new journal, before a pass could change them. */
@@ -177,7 +179,13 @@ export class Dataplane {
     const { fabric, registrations } = options;
     this.#options = options;
     this.#position = position;
-    this.networks = { network: (name) => position.view.networks.get(name) };
+    this.networks = {
+      network: (name) => position.view.networks.get(name),
+      identityOfTenant(name) {
+        const tenant = position.view.tenants.get(name);
+        return tenant && identityOf(tenant);
+      },
+    };
     this.tenants = members.tenants;
     this.ipam = members.ipam;
     this.endpoints = members.endpoints;

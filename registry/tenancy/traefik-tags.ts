@@ -58,8 +58,8 @@ function isBounded(rule: string): boolean {
 /** Returns the host names, and the objects that the tags define or send requests to, such as `http/service/shop`. */
 export function claimsOf(service: Tagged): readonly string[] {
   if (!service.tags.some((tag) => tag.startsWith("traefik."))) return [];
-  const defaultName = service.name.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
-  const claims = settingsOf(service).flatMap(({ protocol, kind, name, key, value }) => [
+  const settings = settingsOf(service);
+  const claims = settings.flatMap(({ protocol, kind, name, key, value }) => [
     `${protocol}/${kind}/${name}`,
     ...(isServiceReference(key) && !/@(?!consulcatalog$)/.test(value)
       ? [`${protocol}/service/${value.split("@")[0]}`]
@@ -68,12 +68,28 @@ export function claimsOf(service: Tagged): readonly string[] {
       hostsOfMatcher(matcherName, values),
     ),
   ]);
-  const defaults = ["router", "service"].map((kind) => `http/${kind}/${defaultName.join("-")}`);
-  return [...new Set([...claims, ...defaults])];
+  // Traefik names what the tags leave out after the service, also the host of a router without a rule.
+  const own = (service.name.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? []).join("-");
+  const ofKind = (kind: string) => settings.filter((each) => each.protocol === "http" && each.kind === kind);
+  const defaults = ["router", "service"].flatMap((kind) =>
+    ofKind(kind).length > 0 ? [] : `http/${kind}/${own}`,
+  );
+  const routers = [...Map.groupBy(ofKind("router"), ({ name }) => name).values()];
+  const hasRules = routers.length > 0 && routers.every((each) => each.some(({ key }) => key === "rule"));
+  return [...new Set([...claims, ...defaults, ...(hasRules ? [] : [own])])];
 }
 
 const isServiceReference = (key: string) =>
   /(^|\.)(service|fallback)$|^(weighted|mirroring)\..*\.name$/.test(key);
+
+/** Returns the claims of the catalog's middlewares that the tags use. */
+function middlewaresOf(service: Tagged): readonly string[] {
+  return settingsOf(service).flatMap(({ protocol, key, value }) =>
+    (/(^|\.)middlewares(\[\d+\])?$/.test(key) ? value.split(",") : []).map(
+      (name) => `${protocol}/middleware/${name.trim().replace(/@consulcatalog$/, "")}`,
+    ),
+  );
+}
 
 /** Returns the claims of the current instances of a tenant, or of the operator. */
 export function claimsOfOwner(
@@ -121,6 +137,7 @@ export function assertOwnRoutes(
       fix,
     });
   const { acl, tenancy } = registry;
+  if (!tenant && !acl.isRaised) return;
   const open = tenant && acl.isRaised && openSettingOf(service, tenant.name, tenancy);
   if (open) throw refusal(open);
   const holds = (owner: TenantRecord, claim: string) =>
@@ -131,10 +148,15 @@ export function assertOwnRoutes(
   const doubtful = claimsOf(service).filter(
     (claim) => !holds(tenant ?? operatorHolder, claim) && (tenant || (claim.includes("/") && isHeld(claim))),
   );
-  if (doubtful.length === 0) return;
+  // A middleware can add a secret to requests. The operator's are for all.
+  const isForeign = (claim: string) => tenancy.tenants.values().some((other) => holds(other, claim));
+  const borrowed = (tenant && acl.isRaised ? middlewaresOf(service) : []).find(
+    (claim) => tenant && !holds(tenant, claim) && !holds(operatorHolder, claim) && isForeign(claim),
+  );
+  if (doubtful.length === 0 && !borrowed) return;
   const own = claimsOfOwner(registry, (owner) => owner === tenant?.name);
   const others = claimsOfOwner(registry, (owner) => owner !== tenant?.name);
-  const taken = doubtful.find((claim) => !own.has(claim) && (others.has(claim) || isHeld(claim)));
+  const taken = borrowed ?? doubtful.find((claim) => !own.has(claim) && (others.has(claim) || isHeld(claim)));
   if (taken === undefined) return;
   const [, kind = "host", name = taken] = taken.split("/");
   throw refusal({

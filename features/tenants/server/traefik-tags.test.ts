@@ -80,6 +80,7 @@ test.each([
   ["http.routers.own.service=web@consulcatalog", "service name web"],
   ["http.middlewares.own.errors.service=web", "service name web"],
   ["http.services.physics-web.loadbalancer.server.port=80", "service name physics-web"],
+  ["http.routers.own.rule=Host(`physics-web`)", "host name physics-web"],
 ])("another tenant's tag %s is refused for the %s", async (tag, name) => {
   const { withTags } = await open();
   const first = ["http.routers.web.service=web", "http.middlewares.auth.basicauth.users=x"];
@@ -87,7 +88,6 @@ test.each([
   expect((await withTags("genomics", tag)).text).toContain(
     `the ${name} in its tags for Traefik has another owner`,
   );
-  expect(await withTags("genomics", "http.routers.own.middlewares=auth")).toMatchObject({ status: 200 });
 });
 
 test("the operator's service cannot join a tenant's service in Traefik, but may serve a path of its host name", async () => {
@@ -182,4 +182,19 @@ test("the operator keeps its names while it has no instance", async () => {
   await ask(root, "PUT", "/v1/catalog/deregister", { Node: "n1", ServiceID: "root-web" });
   expect((await register("genomics", "Host(`www.example`)")).text).toContain("has another owner");
   expect(await register("root", "Host(`www.example`)")).toMatchObject({ status: 200 });
+});
+
+test("a tenant uses the operator's middlewares, and none of another tenant", async () => {
+  const { withTags, registry, store } = await open();
+  const { NameHolder, traefikNames } = await loadNameHolder();
+  const onFailure = (error: unknown) => expect.unreachable(String(error));
+  const ages = new RunningTime(store, clock);
+  const holder = new NameHolder({ store, registry, clock, ages, onFailure }, traefikNames);
+  onTestFinished(() => holder.close());
+  await withTags("root", "http.middlewares.zip.compress=true");
+  await withTags("physics", "http.middlewares.key.headers.customrequestheaders.x-key=secret");
+  const using = async (names: string) =>
+    (await withTags("genomics", `http.routers.own.middlewares=${names}`)).text;
+  await expect.poll(() => using("zip, key@consulcatalog")).toContain("middleware name key in its tags");
+  expect(await using("zip,login@file")).toMatch(/^true/);
 });

@@ -72,15 +72,15 @@ test("a container that outlasts its tenant's network loses its interface", async
     "--tenant",
     "genomics",
     "--pool",
-    "10.77.0.0/16",
+    "10.78.0.0/16",
   );
   await allApplied(s1);
   const container = cluster.container(s2);
   await cluster.cniWith(s2, { type: "heddle", network: "genomics-batch" }).add(container.attachment);
   const addresses = () => container.run(["ip", "-o", "address"]);
-  expect(addresses()).toContain("10.77.");
+  expect(addresses()).toContain("10.78.");
   cluster.fabric.ask(s1, "network", "rm", "genomics-batch", "--force");
-  await expect.poll(addresses, patiently).not.toContain("10.77.");
+  await expect.poll(addresses, patiently).not.toContain("10.78.");
 });
 
 test("a node that is down replaces its failing checks, and concerns only the tenants that use it", async () => {

@@ -73,6 +73,11 @@ export async function closingSteps(
     return [
       `Close ${count(names.length, "network")} to ${closes}: ${someOf(names)}.`,
       `\`${command("NAME", ["CIDR"])}\` keeps that open; in a declaration, write \`${field}\`.`,
+      ...(way === "bridges" && inUse.length > 0
+        ? [
+            "A container that is also in a network of Heddle needs neither for what that network reaches; it only has to reconnect.",
+          ]
+        : []),
       ...(inUse.length > 0 ? inUse : ["No such connection is open, or has ended in the last two minutes."]),
       ...(silent.length > 0 ? [`These nodes did not report their connections: ${someOf(silent)}.`] : []),
     ].join("\n");

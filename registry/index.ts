@@ -304,7 +304,7 @@ export const loadClusterPolicyWriter = async () =>
   (await import("./policy/cluster-policy-writer.ts")).ClusterPolicyWriter;
 export { preferKey, prefersZone } from "./catalog/preference.ts";
 
-export const loadOpenSettingOf = async () => (await import("./tenancy/traefik-tags.ts")).openSettingOf;
+export const loadRouteFaultOf = async () => (await import("./tenancy/traefik-tags.ts")).routeFaultOf;
 
 /** A node that has no services needs none of the rules for tenants. */
 export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts")).admitSync;

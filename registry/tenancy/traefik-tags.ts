@@ -95,13 +95,14 @@ function middlewaresOf(service: Tagged): readonly string[] {
 export function claimsOfOwner(
   registry: Pick<RegistryReads, "serviceNames" | "service" | "tenancy">,
   isOwner: (tenant: string | undefined) => boolean,
+  read = claimsOf,
 ): ReadonlySet<string> {
   const names = [...registry.serviceNames().keys()].filter((name) => isOwner(registry.tenancy.ofName(name)));
-  return new Set(names.flatMap((name) => registry.service(name).flatMap(({ service }) => claimsOf(service))));
+  return new Set(names.flatMap((name) => registry.service(name).flatMap(({ service }) => read(service))));
 }
 
 /** Returns the first setting by which a tenant's service would get the requests of others, or send requests to them. */
-export function openSettingOf(service: Tagged, tenant: string, tenancy: Tenancy): Fault | undefined {
+function openSettingOf(service: Tagged, tenant: string, tenancy: Tenancy): Fault | undefined {
   const isOwn = (host: string) => {
     const network =
       parseContainerService(host.replace(/\.heddle\.?$/, ""))?.network ?? tenancy.networkAt(host);
@@ -126,41 +127,72 @@ export function openSettingOf(service: Tagged, tenant: string, tenancy: Tenancy)
   return undefined;
 }
 
-/** A refusal names nothing of the other owner. @param tenant undefined for the operator @throws TENANT_BOUNDARY */
+type Holdings = Pick<RegistryReads, "acl" | "tenancy">;
+
+function holds({ acl }: Holdings, owner: TenantRecord, claim: string): boolean {
+  return acl.revisionOf(`${heldHostsPrefix}${identityOf(owner)}/${claim}`) > 0;
+}
+
+/** It names nothing of the other owner. */
+function takenFault(claim: string): Fault {
+  const [, kind = "host", name = claim] = claim.split("/");
+  return {
+    summary: `the ${kind} name ${name} in its tags for Traefik has another owner`,
+    fix: `choose another ${kind} name`,
+  };
+}
+
+/** Returns a fault of the rules that hold from the finish of the upgrade on. @param tenant undefined for the operator */
+export function routeFaultOf(
+  registry: Holdings,
+  tenant: TenantRecord | undefined,
+  service: Tagged,
+): Fault | undefined {
+  // A middleware sees the requests, and can add a secret to them. The operator's are for all.
+  const borrowed = middlewaresOf(service).find(
+    (claim) =>
+      ![tenant ?? operatorHolder, operatorHolder].some((owner) => holds(registry, owner, claim)) &&
+      registry.tenancy.tenants.values().some((other) => holds(registry, other, claim)),
+  );
+  return borrowed ? takenFault(borrowed) : tenant && openSettingOf(service, tenant.name, registry.tenancy);
+}
+
+/** @param tenant undefined for the operator @throws TENANT_BOUNDARY */
 export function assertOwnRoutes(
   registry: RegistryReads,
   tenant: TenantRecord | undefined,
   service: ServiceRecord,
 ): void {
-  const refusal = ({ summary, fix }: Fault) =>
-    new FabricError("TENANT_BOUNDARY", `register service ${JSON.stringify(service.name)}: ${summary}`, {
-      fix,
-    });
-  const { acl, tenancy } = registry;
-  if (!tenant && !acl.isRaised) return;
-  const open = tenant && acl.isRaised && openSettingOf(service, tenant.name, tenancy);
-  if (open) throw refusal(open);
-  const holds = (owner: TenantRecord, claim: string) =>
-    acl.revisionOf(`${heldHostsPrefix}${identityOf(owner)}/${claim}`) > 0;
+  const fault = registry.acl.isRaised
+    ? (routeFaultOf(registry, tenant, service) ?? takenNameOf(registry, tenant, service))
+    : tenant && takenNameOf(registry, tenant, service);
+  if (!fault) return;
+  const { summary, fix } = fault;
+  throw new FabricError("TENANT_BOUNDARY", `register service ${JSON.stringify(service.name)}: ${summary}`, {
+    fix,
+  });
+}
+
+function takenNameOf(
+  registry: RegistryReads,
+  tenant: TenantRecord | undefined,
+  service: Tagged,
+): Fault | undefined {
   const isHeld = (claim: string) =>
-    holds(operatorHolder, claim) || tenancy.tenants.values().some((owner) => holds(owner, claim));
+    [operatorHolder, ...registry.tenancy.tenants.values()].some((owner) => holds(registry, owner, claim));
   // The operator may share a tenant's host name on purpose.
   const doubtful = claimsOf(service).filter(
-    (claim) => !holds(tenant ?? operatorHolder, claim) && (tenant || (claim.includes("/") && isHeld(claim))),
+    (claim) =>
+      !holds(registry, tenant ?? operatorHolder, claim) && (tenant || (claim.includes("/") && isHeld(claim))),
   );
-  // A middleware can add a secret to requests. The operator's are for all.
-  const isForeign = (claim: string) => tenancy.tenants.values().some((other) => holds(other, claim));
-  const borrowed = (tenant && acl.isRaised ? middlewaresOf(service) : []).find(
-    (claim) => tenant && !holds(tenant, claim) && !holds(operatorHolder, claim) && isForeign(claim),
-  );
-  if (doubtful.length === 0 && !borrowed) return;
+  if (doubtful.length === 0) return undefined;
   const own = claimsOfOwner(registry, (owner) => owner === tenant?.name);
-  const others = claimsOfOwner(registry, (owner) => owner !== tenant?.name);
-  const taken = borrowed ?? doubtful.find((claim) => !own.has(claim) && (others.has(claim) || isHeld(claim)));
-  if (taken === undefined) return;
-  const [, kind = "host", name = taken] = taken.split("/");
-  throw refusal({
-    summary: `the ${kind} name ${name} in its tags for Traefik has another owner`,
-    fix: `choose another ${kind} name`,
-  });
+  // A tenant must not define a middleware that the routers of others already name.
+  const others = claimsOfOwner(
+    registry,
+    (owner) => owner !== tenant?.name,
+    (each) => [...claimsOf(each), ...middlewaresOf(each)],
+  );
+  const taken = doubtful.find((claim) => !own.has(claim) && (others.has(claim) || isHeld(claim)));
+  return taken === undefined ? undefined : takenFault(taken);
 }

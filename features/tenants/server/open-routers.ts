@@ -1,6 +1,6 @@
-/** Removes the services of tenants whose tags for Traefik the servers refuse from this level on. Their agents then report them. */
+/** Removes the services whose tags for Traefik the servers refuse from this level on. Their agents then report them. */
 import type { Migration } from "../../../daemon/server/index.ts";
-import { loadOpenSettingOf, type RegistryReads, type RegistryWrites } from "../../../registry/index.ts";
+import { loadRouteFaultOf, type RegistryReads, type RegistryWrites } from "../../../registry/index.ts";
 
 interface Catalog {
   readonly registry: RegistryReads;
@@ -9,13 +9,12 @@ interface Catalog {
 
 export function closeOpenRouters({ registry, writer }: Catalog): Migration {
   const refused = async () => {
-    const openSettingOf = await loadOpenSettingOf();
+    const routeFaultOf = await loadRouteFaultOf();
     await registry.barrier();
     return [...registry.serviceNames().keys()].flatMap((name) => {
-      const tenant = registry.tenancy.ofName(name);
-      if (tenant === undefined) return [];
+      const tenant = registry.tenancy.tenants.get(registry.tenancy.ofName(name) ?? "");
       return registry.service(name).flatMap(({ service }) => {
-        const fault = openSettingOf(service, tenant, registry.tenancy);
+        const fault = routeFaultOf(registry, tenant, service);
         return fault ? { service, ...fault } : [];
       });
     });

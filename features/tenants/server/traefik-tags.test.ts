@@ -196,5 +196,10 @@ test("a tenant uses the operator's middlewares, and none of another tenant", asy
   const using = async (names: string) =>
     (await withTags("genomics", `http.routers.own.middlewares=${names}`)).text;
   await expect.poll(() => using("zip, key@consulcatalog")).toContain("middleware name key in its tags");
-  expect(await using("zip,login@file")).toMatch(/^true/);
+  expect(await using("zip,login@file,later")).toMatch(/^true/);
+  expect((await withTags("physics", "http.middlewares.later.compress=true")).text).toContain("another owner");
+  const stored = registry.serviceOfNode("n1", "root-web") ?? expect.unreachable();
+  const services = [{ ...stored, tags: ["traefik.http.routers.grafana.middlewares=key"] }];
+  const { refused } = (await loadAdmitSync())(registry, "n1", { full: false, services, checks: [] });
+  expect(refused.get("root-web")?.message).toContain("middleware name key");
 });

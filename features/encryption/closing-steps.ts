@@ -65,7 +65,7 @@ export function closingSteps({ setting, plain, tenantMachines }: ClosingFacts): 
       : []),
     ...(tenantMachines.length > 0
       ? [
-          `Move all paths between nodes to WireGuard where it passes, because these machines of tenants could forge plain packets: ${someOf(tenantMachines)}. ${keepPlain}`,
+          `Move all paths between nodes to WireGuard where it passes, because these machines of tenants could forge plain packets: ${someOf(tenantMachines)}. A network with the backend direct has no other path to them, so first open UDP port 51873 there. ${keepPlain}`,
         ]
       : []),
   ];

@@ -45,7 +45,9 @@ export const encryptionPart = serverPart({
     const backend: EncryptionBackend = {
       read: async () => ({ setting: (await readEncryption(store)).setting, earlierNodes: [] }),
       async write(desired) {
-        await store.txn({ success: [writeEncryption(desired)] });
+        // A repeated `on` must not end the guard.
+        if ((await readEncryption(store)).setting !== desired)
+          await store.txn({ success: [writeEncryption(desired)] });
         await guard();
         return backend.read();
       },

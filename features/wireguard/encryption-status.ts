@@ -41,7 +41,7 @@ export function encryptionComponents(facts: EncryptionFacts): ComponentStatus[] 
   });
   const lead = [
     sites.view.isGuarded
-      ? "on between all nodes, because a tenant has a machine"
+      ? "on between all nodes, because a tenant has had a machine"
       : setting === "on"
         ? "on between public addresses"
         : setting,

@@ -16,7 +16,7 @@ const hopFamilies = { 4: [4, 6], 6: [6] } as const;
 function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): CarryResult {
   if (remote.tunnel?.isSealed && remote.tunnel.avoidsVxlan) return carryByWireguard(remote, prefix, context);
   if (remote.tunnel?.avoidsDirect)
-    return unable("direct: a tenant's machine needs WireGuard, which has not connected yet");
+    return unable("direct: a tenant's machine needs WireGuard, so open its port between the two nodes");
   const families = hopFamilies[cidrFamily(prefix)];
   let tried: string | undefined;
   for (const family of families) {

@@ -44,8 +44,11 @@ test("a machine without WireGuard keeps its paths, and the guard outlasts the ma
 
   await cluster.fabric.agent(h2).stop();
   machine.run(machine.heddle("node", "leave", "--force"));
+  ask("encryption", "on");
   ask("wait");
   expect([isGuarded(h1), reaches(own, other)]).toEqual([true, true]);
+  ask("encryption", "off", "--yes");
   ask("encryption", "on");
+  ask("wait");
   await expect.poll(() => isGuarded(h1), patiently).toBe(false);
 }, 300_000);

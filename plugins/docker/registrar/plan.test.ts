@@ -380,3 +380,22 @@ test.each(["heddle.check.htp", "SERVICE_CHECK_GRPC"])(
     expect(registrations.map(({ kind }) => kind)).toContain("service");
   },
 );
+
+test("a service is not registered without the check of a variable that does not count", () => {
+  const plan = (labels: object) =>
+    planContainer(
+      {
+        ...plain,
+        exposed: [tcp(80)],
+        labels: { "heddle.service": "web", ...labels },
+        environment: { SERVICE_CHECK_HTTP: "/up" },
+        attachments: [shop],
+      },
+      { ...options, requested: (facts) => ({ ...facts, environment: {} }) },
+    );
+  expect(plan({}).problems).toMatchObject([
+    { fix: expect.stringContaining("SERVICE_CHECK_HTTP as a label") },
+  ]);
+  expect(plan({}).registrations.map(({ kind }) => kind)).not.toContain("service");
+  expect(plan({ SERVICE_CHECK_HTTP: "/up" }).problems).toEqual([]);
+});

@@ -2,6 +2,7 @@
  * The desired registrations of a container in the catalog: its services, from its labels and variables, and its
  * names in the fabric's networks. Pure. An invalid service is omitted and reported; the others stay.
  */
+
 import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import { FabricError, type Fault, faultOf, isFabricError } from "../../../base/errors/index.ts";
@@ -38,6 +39,7 @@ import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf, swarmNames } from "./facts.ts";
 import { type Fields, isIgnored, readFields, type ServiceFields, unknownCheckOf } from "./fields.ts";
 import { assertHasNetwork, inSharedNetwork, outerPort, type Place, placeOf, showPort } from "./place.ts";
+import { droppedCheckOf } from "./requests.ts";
 import { assertRoutable, planRoute, runningCheck, unenabledProblems, withTraefikFields } from "./traefik.ts";
 import { allServicesHave, isRouted, urlSetting } from "./traefik-labels.ts";
 
@@ -148,6 +150,14 @@ export function planContainer(container: ContainerFacts, planOptions: PlanOption
       problems.push({
         summary: `it has no service, because Heddle cannot run the check ${shownName(check)}`,
         fix: "recreate it without that setting, or with a check such as heddle.check.tcp",
+      });
+      return;
+    }
+    const variable = droppedCheckOf(container, whole);
+    if (variable) {
+      problems.push({
+        summary: `it has no service, because its check is in the variable ${variable}, which does not count`,
+        fix: `recreate it with ${variable} as a label, or start the agent with --registrator-variables`,
       });
       return;
     }

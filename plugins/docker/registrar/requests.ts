@@ -111,17 +111,30 @@ export function isUndecided(facts: Container, rules: RequestRules): boolean {
   return own !== "" && own !== effect({ ...facts, fromImage: [] });
 }
 
+/** Returns the variable with the only check of a service, if that variable does not count. */
+export function droppedCheckOf(facts: Container, requested: Settings): string | undefined {
+  const { common, byPort, isNamed } = readFields(requested.labels, requested.environment);
+  const hasCheck = [common, ...byPort.values()].some((own) =>
+    own.keys().some((key) => key.startsWith("check.")),
+  );
+  if (!isNamed || hasCheck || facts.labels[fromImageLabel] === "false") return undefined;
+  return Object.keys(facts.environment).find(
+    (name) => /^SERVICE_(\d+_)?CHECK_(HTTPS?|TCP|SCRIPT|TTL)$/.test(name) && !(name in requested.environment),
+  );
+}
+
 export function ignoredRequests(all: readonly Container[], rules: RequestRules): IgnoredRequests {
   const differing = (one: (facts: Container) => Settings, other: (facts: Container) => Settings) =>
     all
       .filter((facts) => effectOf(one(facts), rules) !== effectOf(other(facts), rules))
       .map(({ name }) => name);
+  const fieldsOf = ({ labels, environment }: Settings) => readFields(labels, environment);
   const withVariables = (facts: Container) => asRequested(facts, true);
   return {
     variables: differing((facts) => asRequested(facts, rules.readsVariables), withVariables).sort(),
     images: differing(withVariables, (facts) => facts).sort(),
     checks: all.flatMap((facts) =>
-      unknownCheckOf(readFields(facts.labels, facts.environment)) ? facts.name : [],
+      unknownCheckOf(fieldsOf(asRequested(facts, rules.readsVariables))) ? facts.name : [],
     ),
   };
 }

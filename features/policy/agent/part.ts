@@ -34,7 +34,7 @@ export const policyPart = agentPart({
     names: containerNamesPart,
   },
   async open(
-    { kernel, clock, log, teardown, parts },
+    { options, kernel, clock, log, teardown, parts },
     { node: { name: node }, journal, connection, dataplane, docker: { labels }, names },
   ) {
     const { client, fabric, recordsChanged } = connection;
@@ -60,7 +60,9 @@ export const policyPart = agentPart({
     dataplane.ipam.holdQuarantines(() => {
       const { nodes, networks } = dataplane.view;
       if (client.state.connected || nodes.size <= 1) return [];
-      const groups = policies.all.flatMap(peerGroupsOf);
+      const groups = policies.all
+        .flatMap(peerGroupsOf)
+        .filter(({ peer }) => peer.kind !== "pods" || options.cluster);
       return [...networks.values()].flatMap((network) =>
         groups.some((group) => isGroupNetwork(group, network)) ? network.name : [],
       );

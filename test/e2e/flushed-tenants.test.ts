@@ -104,12 +104,14 @@ test("after a flush, a tenant reaches its own network and no other tenant, and t
 
 test("without the rules the packets would arrive; a starting agent restores them, and a purge leaves nothing", async () => {
   const before = rules().toSorted();
-  h1.run(["sh", "-c", "ip -4 rule flush priority 7264; ip -6 rule flush priority 7264"]);
+  // The receiver's rules drop the packets of a tunnel too, through its reverse path filter.
+  for (const host of [h1, h2])
+    host.run(["sh", "-c", "ip -4 rule flush priority 7264; ip -6 rule flush priority 7264"]);
   expect(await arrivals(job, job.addresses)).toBe(4);
   await cluster.startAgent(h1);
   await expect.poll(() => rules().toSorted(), { timeout: 30_000 }).toEqual(before);
   await cluster.fabric.agent(h1).stop();
-  h1.run(h1.heddle("down", "--purge", "--force", "--data-dir", h1.dataDir));
+  h1.run(h1.heddle("down", "--purge", "--force", "--yes", "--data-dir", h1.dataDir));
   expect(rules()).toEqual([]);
   expect(h1.run(["sh", "-c", "ip -4 route show table all; ip -6 route show table all"])).not.toContain(
     "proto 72",

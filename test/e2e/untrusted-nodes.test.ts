@@ -281,7 +281,7 @@ test("with encryption, it cannot pose as another node on a direct path or by VXL
 test.each(["on", "off"])(
   "a revoked node and its containers lose every backend with encryption %s",
   async (setting) => {
-    ask("encryption", setting);
+    ask("encryption", setting, "--yes");
     const own = targets.filter(({ network }) => backends.includes(network));
     const clients: [Workload, Workload][] = [];
     for (const to of own) clients.push([await attach(lost, to.network), to]);

@@ -97,7 +97,7 @@ const isClosed = async (from: Container, server: number, port?: number) =>
 function apply(annotations: Readonly<Record<string, string>> = {}): void {
   const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
   const input = JSON.stringify({ ...kind, metadata: { name: "web", namespace: "demo", annotations }, spec });
-  h1.run(h1.heddle("policy", "apply", "-"), { input });
+  h1.run(h1.heddle("policy", "apply", "-", "--yes"), { input });
 }
 
 beforeAll(async () => {

@@ -23,7 +23,7 @@ export const openServicesPart = agentPart({
   needs: { connection: connectionPart, dataplane: dataplanePart },
   async open({ options, teardown, startServer }, { connection: { fabric }, dataplane }) {
     const registrars: Follower[] = [];
-    // An upgraded node nearly always has its cached view from the start.
+    // An upgraded node has its cached view from the start, so only a new one lacks it.
     const isOpen = () => fabric.ready && !dataplane.view.isRaised;
     let wasOpen = isOpen();
     const stopFollowing = fabric.onChange(() => {
@@ -33,7 +33,7 @@ export const openServicesPart = agentPart({
     });
     teardown.add("services of images", stopFollowing);
     const value: OpenServices = { isOpen, add: (registrar) => registrars.push(registrar) };
-    let watcher: ReturnType<typeof loadOpenAccess> | undefined;
+    const watcher = isOpen() && !startServer ? await loadOpenAccess() : undefined;
     const readers = new Set<string>();
     const access = {
       get isOpen() {
@@ -54,11 +54,7 @@ export const openServicesPart = agentPart({
     return {
       value,
       aroundApi(inner: ApiHandler): ApiHandler {
-        const handle: ApiHandler = (request) => {
-          if (startServer || !isOpen()) return inner(request);
-          watcher ??= loadOpenAccess();
-          return watcher.then(({ withOpenAccess }) => withOpenAccess(inner, access, true)(request));
-        };
+        const handle = watcher?.withOpenAccess(inner, access, true) ?? inner;
         return guard ? (request) => handle(guarded(request)) : handle;
       },
       report() {

@@ -46,7 +46,10 @@ export class NodeReports {
   /** By node name in lower case, the longest unwritten first. */
   readonly #received = new Map<string, Received>();
   /** The parsed shares of each node, by schema. */
-  readonly #parsed = new Map<string, { readonly json: string; readonly shares: Map<z.ZodType, unknown> }>();
+  readonly #parsed = new Map<
+    string,
+    { readonly json: string; readonly shares: Map<string, Map<z.ZodType, unknown>> }
+  >();
   readonly #writes: Runner;
   readonly #clock: Clock;
 
@@ -89,12 +92,13 @@ export class NodeReports {
     if (!report) return undefined;
     const { json, isCurrent } = report;
     const known = this.#parsed.get(key);
-    const shares = known?.json === json ? known.shares : new Map<z.ZodType, unknown>();
-    if (!shares.has(schema)) {
-      shares.set(schema, schema.safeParse(fieldOf(json, name)).data);
+    const shares = known?.json === json ? known.shares : new Map<string, Map<z.ZodType, unknown>>();
+    const bySchema = shares.getOrInsert(name, new Map());
+    if (!bySchema.has(schema)) {
+      bySchema.set(schema, schema.safeParse(fieldOf(json, name)).data);
       this.#parsed.set(key, { json, shares });
     }
-    const value = shares.get(schema) as T | undefined;
+    const value = bySchema.get(schema) as T | undefined;
     return value === undefined ? undefined : { value, isCurrent };
   }
 

@@ -75,7 +75,7 @@ export async function closingSteps(
       `\`${command("NAME", ["CIDR"])}\` keeps that open; in a declaration, write \`${field}\`.`,
       ...(way === "bridges" && inUse.length > 0
         ? [
-            "A container that is also in a network of Heddle needs neither for what that network reaches; it only has to reconnect.",
+            "If a listed container is also in a Heddle network that reaches the destination, no command is needed; it only has to reconnect.",
           ]
         : []),
       ...(inUse.length > 0 ? inUse : ["No such connection is open, or has ended in the last two minutes."]),

@@ -14,7 +14,8 @@ import { projectRoot } from "../rules/source-files.ts";
 const timeoutMs = 900_000;
 // Bad weather loses no probe for 15 s.
 const planned = allKinds.filter((kind) => kind !== "weather").map((kind) => `${kind} `);
-const added = ["split", "small MTU", "firewall", "lost BGP session", "failing check", "full pool", "ACLs"];
+// ACLs that are switched on lose no name either, so only the return of that status is judged.
+const added = ["split", "small MTU", "firewall", "lost BGP session", "failing check", "full pool"];
 
 test.concurrent.for([
   { lab: "lab", options: ["--rounds", `${roundCount}`, "--json"], kinds: [...planned, ...added] },

@@ -74,7 +74,7 @@ export async function openStore(spec: string, options: OpenOptions = {}): Promis
 
 /** Returns undefined for other engines. @throws STORE_UNKNOWN_ENGINE, STORE_DENIED */
 export function etcdOptions(
-  { spec, access = {}, followSpec }: StoreLocation,
+  { spec, access = {}, followSpec, newIdentity }: StoreLocation,
   options: StoreOptions,
 ): EtcdStoreOptions | undefined {
   const [, urls] = /^etcd:(.+)$/s.exec(spec) ?? [];
@@ -85,6 +85,7 @@ export function etcdOptions(
   return {
     ...options,
     addresses,
+    newIdentity,
     ...(followSpec && {
       followAddresses: (listener) =>
         followSpec((next) => listener(parseEndpoints(next, next.slice("etcd:".length), 2379).addresses)),

@@ -150,7 +150,7 @@ export function trustOperations(
       method: "POST",
       path: "/v1/heddle/authority/reset",
       summary:
-        "Replaces the certificate authority immediately. All previous certificates become invalid. Returns a token with which known nodes can join again with their keys. Only on a server's local socket.",
+        "Replaces the certificate authority immediately, and that of the etcd that Heddle runs. All previous certificates become invalid. Returns a token with which known nodes can join again with their keys. Only on a server's local socket.",
       answers: { 201: { description: "The token.", schema: newToken } },
       handle: async (call) => json(call, await known(backend, "reset the CA").resetAuthority(), {}, 201),
     }),

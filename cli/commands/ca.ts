@@ -9,6 +9,9 @@ import { print, printSecret } from "../print.ts";
 import { reachableServers } from "../setup/line-addresses.ts";
 import { table } from "../table.ts";
 
+/** The servers may have to settle, and to restart their etcd. */
+const resetTimeoutMs = 180_000;
+
 export async function show(options: RemoteOptions): Promise<void> {
   const roots = await connect(options).authorities();
   print(options, roots, () => roots.Roots.map(({ RootCert }) => RootCert.trim()).join("\n"));
@@ -49,7 +52,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
       "reset the authority: this disconnects every node until its agent starts with the printed token; if the store was lost, restore its backup instead; otherwise add --force to confirm",
     );
   }
-  const client = connectServer(options);
+  const client = connectServer({ ...options, timeoutMs: resetTimeoutMs });
   const token = await client.resetAuthority();
   const server = (await reachableServers(client))?.[0];
   const { usesLeft, expiresAtMs, readmits, id } = token;

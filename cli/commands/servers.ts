@@ -97,6 +97,7 @@ export function forgottenText(server: string, rest: ServerList | undefined): str
   return [
     `removed ${server} from the servers and from etcd; the nodes learn that by themselves`,
     "If the machine was also a node, remove that with `heddle node forget NAME`.",
+    "Its disk has the fabric's keys. If you cannot erase it, replace them with `heddle ca reset --force`.",
     ...(rest.lossesSurvived === 0
       ? ["To add a server in its place, run `heddle token create --role server`."]
       : []),

@@ -39,7 +39,7 @@ export function defineCa(program: Command): void {
     define(
       ca,
       "reset",
-      "replace a lost or stolen CA at once (run on a server's host)",
+      "replace a lost or stolen CA at once, also that of etcd (run on a server's host)",
       "heddle ca reset --force",
     ),
   )

@@ -42,6 +42,8 @@ export interface ServerHooks {
   readonly sessions?: Pick<ControlServer, "askNode" | "connectedNodes" | "viewsCaughtUp">;
   /** Rejects if this server cannot admit another one. */
   assertMayGrow?(): Promise<void>;
+  /** Precedes `heddle ca reset`, and ends every other access that the disk of a former server gives to the store. */
+  beforeReset?(): Promise<void>;
   /** Replies to a server that has shown a valid token. One part has this hook. */
   readonly admitServer?: ControlServerOptions["admitServer"];
   /** Replies to a server that does not reach this one's member of etcd. One part has this hook. */

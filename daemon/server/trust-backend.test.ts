@@ -29,6 +29,7 @@ async function start(stored: Record<string, unknown> = {}) {
     nowMs: () => clock.wallMs(),
     isGathering: async () => false,
     assertMayGrow: async () => {},
+    beforeReset: async () => {},
     backup: async () => ({ revision: 0, records: [] }),
   });
   const agent = async (node: string, given?: string) => {

@@ -32,6 +32,8 @@ export interface TrustBackendOptions {
   readonly isGathering: () => Promise<boolean>;
   /** Rejects if no further server could join. */
   readonly assertMayGrow: () => Promise<unknown>;
+  /** Shuts former servers out of the store, where they could read the new authority. */
+  readonly beforeReset: () => Promise<unknown>;
   readonly backup: TrustBackend["backup"];
 }
 
@@ -91,6 +93,7 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       await issuer.authorities.rotate();
     },
     async resetAuthority() {
+      await options.beforeReset();
       const nodes = registry.nodes().filter(({ fabric }) => fabric && !fabric.tenant).length;
       // During a recovery the nodes are not known yet, and their keys are newer than those in an older copy.
       const whom = (await isGathering())

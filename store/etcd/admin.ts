@@ -178,7 +178,7 @@ export class EtcdAdmin {
     output: Output,
     timeoutMs: number = etcdLimits.requestTimeoutMs,
   ): Promise<MessageShape<Output>> {
-    const member = this.#members.get(at) ?? new Member(at, this.#tls, etcdLimits);
+    const member = this.#members.get(at) ?? new Member(at, () => this.#tls, etcdLimits);
     this.#members.set(at, member);
     await member.ready(timeoutMs);
     return member.unary(call(path, input, output), create(input, request), {}, timeoutMs);

@@ -29,7 +29,7 @@ const sessionMemoryMiB = 16 * 1024;
 export class Channel {
   readonly #address: string;
   readonly #target: TcpNetConnectOpts & { readonly host: string };
-  readonly #tls: SecureContext | undefined;
+  readonly #tls: (() => SecureContext) | undefined;
   readonly #limits: EtcdLimits;
   readonly #secondAttemptMs: number;
   readonly #backoff = new Backoff(retryMs.min, retryMs.max);
@@ -45,7 +45,7 @@ export class Channel {
   #isClosed = false;
 
   /** `address` is `HOST:PORT`, with IPv6 in brackets. */
-  constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
+  constructor(address: string, tls: (() => SecureContext) | undefined, limits: EtcdLimits) {
     const host = address.replace(/^\[|\]?:\d+$/g, "");
     this.#address = address;
     const port = Number(address.slice(address.lastIndexOf(":") + 1));
@@ -146,7 +146,7 @@ export class Channel {
     return connectTls({
       ...this.#target,
       ...named,
-      secureContext: this.#tls,
+      secureContext: this.#tls(),
       ALPNProtocols: ["h2"],
     }).setNoDelay();
   }

@@ -59,7 +59,7 @@ export interface ClusterOptions {
    */
   readonly followAddresses?: (listener: (addresses: readonly string[]) => void) => () => void;
   /** Absent: plain text. */
-  readonly secureContext?: SecureContext | undefined;
+  readonly secureContext?: (() => SecureContext) | undefined;
   readonly user?: { readonly name: string; readonly password: string };
   readonly clock: Clock;
   readonly limits: EtcdLimits;

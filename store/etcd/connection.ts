@@ -4,6 +4,7 @@ import { lengthened, RoundTrip, systemClock } from "../../base/clock/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import type { StoreOptions } from "../core/options.ts";
+import type { StoreLocation } from "../sqlite/move-marker.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { Keyspace } from "./keyspace.ts";
 import { type EtcdLimits, etcdLimits, etcdRoundTrips } from "./limits.ts";
@@ -13,6 +14,7 @@ export interface EtcdStoreOptions
     Pick<ClusterOptions, "addresses" | "followAddresses" | "user"> {
   /** Absent: no TLS. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
+  readonly newIdentity?: StoreLocation["newIdentity"];
   readonly prefix: string;
   readonly etcdLimits?: Partial<EtcdLimits>;
   /** Id of the move that replaced the caller's embedded store. etcd must then hold the result of that move. */
@@ -32,7 +34,8 @@ export function connectionOf(options: EtcdStoreOptions) {
   const times = lengthened(given, etcdRoundTrips, () => roundTrip.ms);
   const space = new Keyspace(options.prefix);
   const { tls } = options;
-  const secureContext = tls && createSecureContext({ ...tls, ...tlsTrust(tls.ca) });
+  const first = tls && createSecureContext({ ...tls, ...tlsTrust(tls.ca) });
+  const secureContext = first && (() => options.newIdentity?.() ?? first);
   const connect = () =>
     new Cluster({
       ...options,

@@ -39,7 +39,7 @@ export class Member {
   #admittedOn: object | undefined;
 
   /** Without `tls`, the connection is plain text. */
-  constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
+  constructor(address: string, tls: (() => SecureContext) | undefined, limits: EtcdLimits) {
     this.address = address;
     this.#channel = new Channel(address, tls, limits);
     this.#replyBytesMax = limits.answerBytesMax;

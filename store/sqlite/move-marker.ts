@@ -7,6 +7,7 @@
  */
 import { closeSync, fsyncSync, openSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import type { SecureContext } from "node:tls";
 import type { EngineAccess } from "../engine-access.ts";
 
 /** "HDDL": distinguishes a store from other SQLite files, also for the program `file`. */
@@ -21,6 +22,8 @@ export interface StoreLocation {
   readonly access?: EngineAccess;
   /** For members that change: calls the listener now and after each change. Returns a function that unsubscribes. */
   readonly followSpec?: (listener: (spec: string) => void) => () => void;
+  /** Returns the certificates that have replaced the files of `access`, for the connections from then on. */
+  readonly newIdentity?: (() => SecureContext | undefined) | undefined;
 }
 
 export interface MoveMarker extends StoreLocation {

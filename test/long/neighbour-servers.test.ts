@@ -105,7 +105,9 @@ test("two servers at a site without hairpin join at once, and keep the quorum al
   const forced = await s2.runAsync(force, { timeoutMs: 150_000 });
   expect(forced.status, forced.stderr).toBe(0);
   for (const host of [s1, s3])
-    expect(await fabric.refusal(host, ...publicly(host))).toContain("s2 has recovered the quorum without");
+    expect(await fabric.refusal(host, ...publicly(host))).toContain(
+      "s2 has recovered the quorum or reset the CA without",
+    );
 }, 400_000);
 
 test("a voter and its learner move, and a host with a private link beside its public one joins them", async () => {

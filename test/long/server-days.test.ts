@@ -120,7 +120,7 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   for (const host of [b, c]) host.run(["ip", "route", "del", "prohibit", survivor.address]);
   for (const host of [b, c]) {
     await expect.poll(() => fabric.etcdPid(host), polling).toBeUndefined();
-    const reason = `${survivor.name} has recovered the quorum without ${host.name}`;
+    const reason = `${survivor.name} has recovered the quorum or reset the CA without ${host.name}`;
     await statusWith(days, host, reason);
     await fabric.process(host).killHard();
     const { stderr } = await days.attempt(host, "heddle status");

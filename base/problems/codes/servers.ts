@@ -60,7 +60,7 @@ export const serverProblems = {
   "etcd-data-lost": { isForDoctor: true },
   /** This server is no longer a member. */
   "etcd-removed": { isForDoctor: true },
-  /** Another server has recovered the quorum without this one, or this one has a copy of the store from before its move to etcd. */
+  /** Another server has recovered the quorum or reset the CA without this one, or this one has a copy of the store from before its move to etcd. */
   "etcd-replaced": { isForDoctor: true },
   /** This server is joining. */
   "etcd-joining": { isForDoctor: true },

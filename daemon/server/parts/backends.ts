@@ -47,6 +47,7 @@ export const issuerPart = serverPart({
       servers: () => watch.roster.list(),
       isGathering: () => isGathering(store),
       assertMayGrow: () => Promise.all(parts.hooks.map(async (hooks) => hooks.assertMayGrow?.())),
+      beforeReset: () => Promise.all(parts.hooks.map(async (hooks) => hooks.beforeReset?.())),
       backup: async () => (await import("../full-backup.ts")).fullBackup(store, registry),
     });
     return { value: { issuer, trust } };

@@ -9,7 +9,7 @@ import type { EtcdMember } from "../replication/member/etcd-member.ts";
 import { replicationPart } from "../replication/part.ts";
 import { ServerCluster } from "../replication/server-cluster.ts";
 import { serverPart } from "../server-part.ts";
-import { storePart } from "./state.ts";
+import { registryPart, storePart } from "./state.ts";
 import { tokensPart } from "./tokens.ts";
 import { serverWatchPart } from "./watch.ts";
 
@@ -18,8 +18,14 @@ const followEveryMs = 1000;
 
 export const clusterPart = serverPart({
   name: "cluster",
-  needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart, templates: tokensPart },
-  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch, templates }) {
+  needs: {
+    replication: replicationPart,
+    storage: storePart,
+    catalog: registryPart,
+    watch: serverWatchPart,
+    templates: tokensPart,
+  },
+  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, catalog, watch, templates }) {
     const delist = () => Promise.all(parts.hooks.map(async (hooks) => hooks.delist?.()));
     const onForgotten = () => {
       for (const hooks of parts.hooks) hooks.serverForgotten?.();
@@ -34,6 +40,7 @@ export const clusterPart = serverPart({
       intended,
       rendezvous,
       clock,
+      barrier: () => catalog.registry.barrier(),
       delist,
       onForgotten,
       templates,
@@ -58,6 +65,7 @@ export const clusterPart = serverPart({
     };
     return {
       backends: { cluster },
+      beforeReset: () => cluster.replaceAuthority(),
       serve() {
         teardown.add("wait for a member", replication.withMember(tend));
         teardown.add("cluster", () => runner?.close());

@@ -16,5 +16,7 @@ export const rendezvousLimits = {
   settleMs: 15_000,
   /** Time in which `heddle server move` waits for etcd to have the new address. */
   moveMs: 120_000,
+  /** Time in which all servers must have stored a new authority of etcd. It is shorter than the lock. */
+  offerMs: 10_000,
   pollMs: 100,
 } as const;

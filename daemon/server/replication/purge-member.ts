@@ -7,6 +7,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { copiedMachine, isCopied } from "../../process/machine.ts";
 import { joinRecordPath, memberDirectory, spareDirectory, writeJoinRecord } from "./join-record.ts";
 import { InspectedMember } from "./member/inspected-member.ts";
+import { memberLimits } from "./member/limits.ts";
 import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "./member/member-host.ts";
 import { removePortTable } from "./member/port-table.ts";
 
@@ -21,7 +22,11 @@ export interface PurgeRequest {
  * @throws ETCD_CHANGE_REFUSED or DAEMON_MACHINE_COPIED if this server votes and other servers answer, or if it cannot ask them
  */
 export async function assertMayDeleteMember(dataDir: string): Promise<void> {
-  const member = await InspectedMember.open(memberDirectory(dataDir), systemClock).catch((cause: unknown) => {
+  const member = await InspectedMember.open(
+    memberDirectory(dataDir),
+    systemClock,
+    memberLimits.beforeDeleteMs,
+  ).catch((cause: unknown) => {
     throw new FabricError(
       "ETCD_CHANGE_REFUSED",
       "delete this server's data: its record of etcd is unreadable, so it may still vote; run `heddle server forget NAME` on another server, and then `heddle down --purge --delete-etcd-data --force` here",

@@ -1,10 +1,11 @@
 /**
- * The records through which the servers tell each other their addresses, below `reports/etcd/`:
+ * The records through which the servers tell each other their addresses and a new authority, below `reports/etcd/`:
  *
  * | key               | writer                                | content                                       |
  * | `members/NAME`    | that server                           | its addresses                                 |
  * | `guests/NAME`     | the admitting or the moving server    | addresses that etcd's ports admit for a while |
  * | `visits/NAME/BY`  | every other server                    | the result of its call back to that guest     |
+ * | `offers/NAME`     | the resetting server, then that one   | the next authority, sealed; then the receipt  |
  *
  * A server admits a guest before it writes its visit, so the guest may connect as soon as all visits are there.
  */
@@ -21,6 +22,8 @@ import { isWhereabouts, nearbyAddress, type Whereabouts } from "./member/whereab
 const prefix = "reports/etcd/";
 
 type Guest = Whereabouts & { readonly trial?: Trial };
+/** `taken` is the certificate of the authority that the member has stored. */
+type Offer = { readonly sealed?: string; readonly taken?: string };
 type StoredVisit = Visit & { readonly trialId: string };
 
 export class Rendezvous {
@@ -94,9 +97,29 @@ export class Rendezvous {
     }
   }
 
+  /** Hands each member its sealed authority. Returns the members that have not stored it in time. @throws errors of the store */
+  async offer(sealed: ReadonlyMap<string, string>, certificate: string): Promise<readonly string[]> {
+    await this.#write(
+      [...sealed].map(([name, text]) => [`offers/${name}`, JSON.stringify({ sealed: text })]),
+    );
+    const endMs = this.#clock.monotonicMs() + rendezvousLimits.offerMs;
+    for (; ; await this.#clock.sleep(rendezvousLimits.pollMs)) {
+      const late = [...sealed.keys()].filter(
+        (name) => this.#read<Offer>(`offers/${name}`)?.taken !== certificate,
+      );
+      if (late.length === 0 || this.#clock.monotonicMs() > endMs) return late;
+    }
+  }
+
+  /** Replaces a member's offer with the certificate of the authority that it has stored. @throws errors of the store */
+  confirm(name: string, taken: string | undefined): Promise<void> {
+    return this.#stored.write(new Map([[`offers/${name}`, JSON.stringify({ taken })]]));
+  }
+
   /** Deletes the records of a server that has left or was forgotten. @throws errors of the store */
   async forget(name: string): Promise<void> {
-    await this.#write([`members/${name}`, ...this.#keysOfGuest(name)].map((key) => [key, undefined]));
+    const keys = [`members/${name}`, `offers/${name}`, ...this.#keysOfGuest(name)];
+    await this.#write(keys.map((key) => [key, undefined]));
   }
 
   close(): void {
@@ -127,6 +150,11 @@ export class Rendezvous {
     }
     const own = JSON.stringify({ ...member.whereabouts, ...member.contact, hostName: serverName() });
     await this.#write([[`members/${name}`, own], ...ended.map((key) => [key, undefined] as const)]);
+    const { sealed } = this.#read<Offer>(`offers/${name}`) ?? {};
+    if (sealed === undefined) return;
+    const next = await (await import("./new-authority.ts")).unseal(sealed, member.record.key);
+    if (next) member.expectAuthority(next);
+    await this.confirm(name, next?.certificate);
   }
 
   /** Never rejects: the next pass repeats a failed attempt. */

@@ -191,5 +191,5 @@ export function locationOf(member: EtcdMember): StoreLocation {
     listener(member.store.spec);
     return member.onEndpoints(listener);
   };
-  return { ...member.store, followSpec };
+  return { ...member.store, followSpec, newIdentity: () => member.newIdentity };
 }

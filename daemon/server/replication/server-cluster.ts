@@ -26,6 +26,7 @@ export interface ClusterParts {
   readonly intended: IntendedServers;
   readonly rendezvous: () => Promise<Rendezvous>;
   readonly clock: Clock;
+  readonly barrier: () => Promise<unknown>;
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
   readonly onForgotten: () => void;
@@ -183,6 +184,15 @@ export class ServerCluster implements ClusterBackend {
         "move this server to its public address: it runs no member of etcd; --public-address alone is enough",
       );
     return (await import("./move.ts")).moveMember(replication.member, await rendezvous(), clock);
+  }
+
+  /** Does nothing unless Heddle runs the etcd. @throws ETCD_CHANGE_REFUSED, ETCD_START */
+  async replaceAuthority(): Promise<void> {
+    const { replication, rendezvous, watch, clock, barrier } = this.#parts;
+    if (!replication.member) return;
+    const runningServers = () => watch.roster.list().filter(({ state }) => state === "present").length;
+    const { replaceAuthority } = await import("./new-authority.ts");
+    await replaceAuthority(replication.member, await rendezvous(), { clock, runningServers, barrier });
   }
 
   async leave(): Promise<void> {

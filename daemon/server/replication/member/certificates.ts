@@ -22,7 +22,7 @@ export interface EtcdAuthority {
 
 const x509 = () => import("../../../../base/x509/index.ts");
 const notBefore = new Date("1970-01-02T00:00:00Z");
-/** Means "no expiry" (RFC 5280 section 4.1.2.5). A new authority would need a restart of all members (etcd#11555). */
+/** Means "no expiry" (RFC 5280 section 4.1.2.5). A new authority needs a restart of all members (etcd#11555). */
 const never = new Date("9999-12-31T23:59:59Z");
 /** A certificate of release 0.7.0 or earlier lasts twenty years, and is replaced when this much is left. */
 const leftMinMs = 10 * 365 * 24 * 3600_000;
@@ -50,23 +50,34 @@ export async function createEtcdAuthority(previous?: EtcdAuthority): Promise<Etc
 }
 
 /**
- * Returns true if the etcd at this address has an authority that has replaced the given one. An unknown authority alone
- * proves nothing, because the address may have gone to a machine of another fabric. Never rejects.
+ * Returns true if the certificate is of an authority that has replaced the given one. An unknown authority alone proves
+ * nothing, because a member's address may have gone to a machine of another fabric.
  */
-export function hasReplaced(
-  authority: EtcdAuthority,
+export function hasReplaced(shown: X509Certificate | undefined, authority: EtcdAuthority): boolean {
+  return shown?.issuer.includes(proofOf(authority)) === true;
+}
+
+export function isSignedBy(shown: X509Certificate | undefined, { certificate }: EtcdAuthority): boolean {
+  return shown?.verify(new X509Certificate(certificate).publicKey) === true;
+}
+
+/** Returns the certificate that the etcd at this address shows. Never rejects. */
+export function certificateAt(
   host: Ip,
   port: number,
   timeoutMs: number,
-): Promise<boolean> {
+): Promise<X509Certificate | undefined> {
   return new Promise((resolve) => {
     // The connection only reads the certificate, and carries no data.
-    const socket = connect({ host, port, rejectUnauthorized: false, ALPNProtocols: ["h2"] }, () => {
-      resolve(socket.getPeerX509Certificate()?.issuer.includes(proofOf(authority)) === true);
-      socket.destroy();
-    });
+    const socket = connect(
+      { host, port, rejectUnauthorized: false, ALPNProtocols: ["h2", "http/1.1"] },
+      () => {
+        resolve(socket.getPeerX509Certificate());
+        socket.destroy();
+      },
+    );
     socket.setTimeout(timeoutMs, () => socket.destroy());
-    socket.on("error", () => resolve(false)).once("close", () => resolve(false));
+    socket.on("error", () => resolve(undefined)).once("close", () => resolve(undefined));
   });
 }
 
@@ -95,7 +106,7 @@ export function isCurrent(pem: string, { authority, key, addresses, nowMs }: Cer
   try {
     const certificate = new X509Certificate(pem);
     return (
-      certificate.verify(new X509Certificate(authority.certificate).publicKey) &&
+      isSignedBy(certificate, authority) &&
       certificate.checkPrivateKey(createPrivateKey(key)) &&
       addresses.every((address) => certificate.checkIP(address) !== undefined) &&
       Date.parse(certificate.validTo) - nowMs > leftMinMs

@@ -10,8 +10,10 @@ import { systemClock } from "../../../../base/clock/index.ts";
 import { argumentsOf } from "../../../../base/process/index.ts";
 import { hasReplaced, type Store } from "../../../../store/index.ts";
 import { EtcdMembers } from "../../../../test/lab/etcd-members.ts";
+import { assertMayDeleteMember } from "../purge-member.ts";
 import { etcdPorts } from "./addresses.ts";
 import { EtcdMember } from "./etcd-member.ts";
+import { memberLimits } from "./limits.ts";
 import type { Invitation } from "./member-directory.ts";
 import { etcdPhase, purgeEtcd } from "./member-host.ts";
 import { findEtcd } from "./program.ts";
@@ -49,6 +51,47 @@ describe("members of etcd", () => {
       await lab.server(1).close();
       await purgeEtcd(directory, systemClock);
       await expect(lab.open(1)).rejects.toMatchObject({ code: "ETCD_MEMBER_STATE" });
+    });
+
+    test("a new authority changes nothing until all members have it, and those whose servers were off follow later", async () => {
+      await using lab = new EtcdMembers(31);
+      await lab.three();
+      await put(await lab.store(1), "a");
+      const [s1, s2, s3] = [lab.server(1), lab.server(2), lab.server(3)];
+      const before = s1.record.authority;
+      const failing = s1.replaceAuthority(await s1.members(), async (_, next) => {
+        s2.expectAuthority(next);
+        throw new Error("s3 did not store it");
+      });
+      await expect(failing).rejects.toThrow("s3 did not store it");
+      await lab.open(2);
+      await lab.settled(2, "s1 s2 s3");
+      expect(lab.server(2).record.authority).toEqual(before);
+
+      await s1.replaceAuthority(await s1.members(), async (_, next) => {
+        for (const other of [lab.server(2), s3]) other.expectAuthority(next);
+        await s3.close();
+      });
+      expect(await lab.roles(1)).toBe("s1 s2 s3!");
+      await lab.open(3);
+      for (const n of [1, 2, 3]) await lab.settled(n, "s1 s2 s3");
+      expect(lab.server(3).record).toMatchObject({ phase: "member", authority: s1.record.authority });
+      expect(s1.record.authority).not.toEqual(before);
+      expect(await keysOf(await lab.store(3))).toEqual(["a"]);
+    });
+
+    test("a voter's data is not deleted because the other members answer late", async () => {
+      await using lab = new EtcdMembers(32);
+      await lab.three();
+      symlinkSync(lab.options(1).directory, join(lab.root, "etcd"));
+      const others = [2, 3].map((n) => lab.pid(n) as number);
+      for (const pid of others) process.kill(pid, "SIGSTOP");
+      setTimeout(() => {
+        for (const pid of others) process.kill(pid, "SIGCONT");
+      }, 3 * memberLimits.probeMs);
+      await expect(assertMayDeleteMember(lab.root)).rejects.toThrow(
+        "it votes in the etcd that it shares with s2, s3",
+      );
     });
 
     test("a taken port, a foreign address and a damaged invitation are named before anything changes", async () => {

@@ -12,7 +12,7 @@ import { KeyedQueue } from "../../../../base/queue/index.ts";
 import type { EngineAccess } from "../../../../store/index.ts";
 import { runsElsewhere } from "./address-problems.ts";
 import { clientUrl } from "./addresses.ts";
-import { createEtcdAuthority, createKey } from "./certificates.ts";
+import { createEtcdAuthority, createKey, type EtcdAuthority } from "./certificates.ts";
 import { known, refused } from "./cluster-client.ts";
 import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
@@ -168,6 +168,10 @@ export class EtcdMember {
     return { spec: `etcd:${urls.join()}`, access: options.directory.tls };
   }
 
+  get newIdentity(): LocalMember["newIdentity"] {
+    return this.#local.newIdentity;
+  }
+
   /** Calls the listener when `store.spec` has changed. Returns a function that unsubscribes. */
   onEndpoints(listener: (spec: string) => void): () => void {
     return this.#listeners.add(listener);
@@ -284,6 +288,32 @@ export class EtcdMember {
     await this.stop();
   }
 
+  /**
+   * Switches to a new authority once `distribute` has resolved, and returns when a quorum has followed. The lock keeps
+   * the members and their next authority as they are until then. @throws ETCD_CHANGE_REFUSED, ETCD_START
+   */
+  replaceAuthority(
+    view: ClusterView,
+    distribute: (current: ClusterView, next: EtcdAuthority) => Promise<void>,
+  ): Promise<void> {
+    const local = this.#local;
+    const { lockSeconds, changeMs } = local.options.limits;
+    return this.#alone(async () => {
+      const next = await createEtcdAuthority(local.record.authority);
+      await (await local.cluster()).locked(view, lockSeconds + changeMs / 1000, async () => {
+        await distribute(await local.observe(), next);
+        await local.switchTo(next);
+      });
+      await local.restart();
+      await local.answering();
+    });
+  }
+
+  /** Stores the authority to which this member switches when another one has. */
+  expectAuthority(nextAuthority: EtcdAuthority): void {
+    if (nextAuthority.key !== this.record.authority.key) this.#local.save({ nextAuthority });
+  }
+
   /** Spares the cluster an election when this machine is about to go down. Never rejects. */
   async handOver(): Promise<void> {
     const view = await this.members();
@@ -334,10 +364,10 @@ export class EtcdMember {
     if (isForcing) return;
     if (phase === "member") {
       const wasRunning = local.process.pid !== undefined;
-      const [hasYielded, view] = await Promise.all([local.yieldToSuccessor(members), local.look()]);
+      const [hasSuccessor, view] = await Promise.all([local.followSuccessor(members), local.look()]);
       // gRPC would delay its next attempt to reach the member that starts now.
       local.disconnect();
-      if (hasYielded) return;
+      if (hasSuccessor) return this.#steward.supervise();
       if (local.isMissingIn(view)) return local.noteRemoval();
       const copy = wasRunning ? undefined : runsElsewhere(view, local.record, local.process);
       if (copy) throw copy;

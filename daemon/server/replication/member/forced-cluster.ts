@@ -91,7 +91,7 @@ async function accept(local: LocalMember): Promise<boolean> {
   const gone = directory.forceRequest?.gone;
   if (!Array.isArray(gone)) return false;
   try {
-    await local.yieldToSuccessor(local.record.members);
+    await local.followSuccessor(local.record.members);
     assertConfirmed(membersToConfirm(await local.observe(), local.record, directory.hasData), gone);
     await local.program();
   } catch (error) {
@@ -99,8 +99,15 @@ async function accept(local: LocalMember): Promise<boolean> {
     return false;
   }
   await local.process.stop();
-  const authority = await createEtcdAuthority(local.record.authority);
+  // The lost members may have switched to the next authority, whose name has the proof of the current one.
+  const authority = await createEtcdAuthority(local.record.nextAuthority ?? local.record.authority);
   const replaced = admittedBy(local.record, Number.POSITIVE_INFINITY);
-  local.save({ isForcing: true, authority, rejoins: false, replaced: [...new Set(replaced)] });
+  local.save({
+    isForcing: true,
+    authority,
+    nextAuthority: undefined,
+    rejoins: false,
+    replaced: [...new Set(replaced)],
+  });
   return true;
 }

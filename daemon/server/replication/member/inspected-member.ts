@@ -30,7 +30,11 @@ export class InspectedMember {
   readonly #clock: Clock;
 
   /** Asks all members once. Returns undefined if the directory has no member. @throws ETCD_MEMBER_STATE */
-  static async open(path: string, clock: Clock): Promise<InspectedMember | undefined> {
+  static async open(
+    path: string,
+    clock: Clock,
+    probeMs: number = memberLimits.probeMs,
+  ): Promise<InspectedMember | undefined> {
     const directory = new MemberDirectory(path);
     const record = directory.read();
     const [first] = record?.members ?? [];
@@ -39,7 +43,7 @@ export class InspectedMember {
     const { caFile, certFile } = directory.tls;
     const admin = new EtcdAdmin({ ca: textOf(caFile), cert: textOf(certFile), key: record.key });
     const dial = dialOf(record, () => new EtcdProcess(directory, clock, memberLimits).address);
-    const view = await new ClusterClient(admin, clock, memberLimits, dial).view(
+    const view = await new ClusterClient(admin, clock, { ...memberLimits, probeMs }, dial).view(
       record.members,
       first.address,
     );

@@ -16,6 +16,8 @@ export const memberLimits = {
   retryMs: 200,
   /** Time after which a member counts as silent. */
   probeMs: 1500,
+  /** The same before a command deletes the data of a voter. A busy host alone can need several seconds. */
+  beforeDeleteMs: 15_000,
   /** Time in which the admitting server must reach a joining one at its address. */
   callBackMs: 4000,
   /** Interval at which a server with a public address asks the server of a silent member how it sees this one. */

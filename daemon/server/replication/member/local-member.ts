@@ -5,12 +5,13 @@
  * that has lost its data.
  */
 import { randomUUID } from "node:crypto";
+import { createSecureContext, type SecureContext } from "node:tls";
 import type { Ip } from "../../../../base/addr/index.ts";
 import { backoffMs, type Clock } from "../../../../base/clock/index.ts";
 import { sendSignal } from "../../../../base/process/index.ts";
 import { loadEtcdAdmin } from "../../../../store/index.ts";
 import { dialOf, etcdPorts } from "./addresses.ts";
-import { hasReplaced } from "./certificates.ts";
+import { certificateAt, type EtcdAuthority, hasReplaced, isSignedBy } from "./certificates.ts";
 import { ClusterClient, known } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, type MemberView, oldestVersion } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
@@ -45,6 +46,8 @@ export class LocalMember {
   beforeRejoin: (() => Promise<void>) | undefined;
   /** Returns the time since the store last answered a linearizable read of this server. */
   storeAgeMs = () => Number.POSITIVE_INFINITY;
+  /** Defined after a change of the authority, for a store that was opened before it. */
+  newIdentity: SecureContext | undefined;
   #record: MemberRecord;
   #address: Ip;
   #proxy: PeerProxy | undefined;
@@ -319,20 +322,35 @@ export class LocalMember {
     this.save({ phase: "member", id: members[0]?.id });
   }
 
-  /** Ends this member for good if one of the others has forced a new cluster without it. Returns true in that case. */
-  async yieldToSuccessor(others: readonly KnownMember[]): Promise<boolean> {
-    const { authority, id } = this.#record;
+  /**
+   * Looks whether one of the others has a new authority. This member then takes it too if it has the key, and otherwise
+   * ends for good. Returns true in both cases, with etcd stopped.
+   */
+  async followSuccessor(others: readonly KnownMember[]): Promise<boolean> {
+    const { authority, nextAuthority, id } = this.#record;
     const asked = others.filter((member) => member.id !== id);
-    const answers = await Promise.all(
-      asked.map(({ address }) =>
-        hasReplaced(authority, address, etcdPorts.client, this.options.limits.probeMs),
-      ),
+    // The first member that switches has no quorum, so its port for clients is silent.
+    const port = nextAuthority ? etcdPorts.peer : etcdPorts.client;
+    const shown = await Promise.all(
+      asked.map(({ address }) => certificateAt(address, port, this.options.limits.probeMs)),
     );
-    const successor = asked[answers.indexOf(true)];
+    if (nextAuthority && shown.some((each) => isSignedBy(each, nextAuthority))) {
+      await this.switchTo(nextAuthority);
+      return true;
+    }
+    const successor = asked.find((_, at) => hasReplaced(shown[at], authority));
     if (!successor) return false;
     this.save({ phase: "removed", id: undefined, rejoins: false, successor: labelOf(successor) });
     await this.process.stop();
     return true;
+  }
+
+  /** Stops etcd first, because it reads the trusted authority only at its start. */
+  async switchTo(authority: EtcdAuthority): Promise<void> {
+    await this.process.stop();
+    this.save({ authority, nextAuthority: undefined });
+    this.#starts = this.#nextStartMs = 0;
+    this.newIdentity = createSecureContext(await this.credentials());
   }
 
   /** True if the view proves that the cluster has removed this member. */

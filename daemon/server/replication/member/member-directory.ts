@@ -55,7 +55,9 @@ export interface MemberRecord extends Invitation {
   readonly rejoins?: boolean;
   /** True from the decision to force a new cluster until the store in it is marked as recovered. */
   readonly isForcing?: boolean;
-  /** The member that has forced a new cluster without this one. */
+  /** The authority to which the members switch once all of them have it. It stays if that attempt has failed. */
+  readonly nextAuthority?: EtcdAuthority | undefined;
+  /** The member that has taken a new authority without this one. */
   readonly successor?: string;
   /** The `--public-address` of the server's last start, or the address that has replaced it. */
   readonly configuredAddress?: Ip | undefined;

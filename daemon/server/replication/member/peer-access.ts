@@ -9,7 +9,7 @@ import type { Ip } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
 import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
 import { etcdPorts } from "./addresses.ts";
-import { hasReplaced } from "./certificates.ts";
+import { certificateAt, hasReplaced } from "./certificates.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { MemberDirectory, MemberRecord } from "./member-directory.ts";
@@ -131,11 +131,11 @@ export class PeerAccess {
   /** A neighbour that has forced a new cluster refuses this member, which must reach it to learn that. */
   async #answersAt(address: Ip, name: string): Promise<boolean> {
     const { record, options } = this.#local;
-    const [answer, isSuccessor] = await Promise.all([
+    const [answer, shown] = await Promise.all([
       this.#local.askPeer(address),
-      hasReplaced(record.authority, address, etcdPorts.client, options.limits.probeMs),
+      certificateAt(address, etcdPorts.client, options.limits.probeMs),
     ]);
-    return answer?.name === name || isSuccessor;
+    return answer?.name === name || hasReplaced(shown, record.authority);
   }
 
   #take(shortcuts: Readonly<Record<string, Ip>>): Promise<void> {

@@ -32,7 +32,7 @@ export function recordProblem(
   if (phase === "removed" && successor !== undefined)
     return own(
       "etcd-replaced",
-      `${successor} has recovered the quorum without ${name}, whose store is outdated and takes no writes`,
+      `${successor} has recovered the quorum or reset the CA without ${name}, whose store is outdated and takes no writes`,
       joinAgain(name, successor),
     );
   if (phase === "removed")

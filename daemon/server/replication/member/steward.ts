@@ -5,7 +5,7 @@
 
 import { FabricError, type Fault, faultOf, isFabricError, messageOf } from "../../../../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
-import { type ClusterView, isUp, labelOf, seemDiverged } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, type MemberView, seemDiverged } from "./cluster-view.ts";
 import { Conditions } from "./conditions.ts";
 import { addressStep, conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
 import { EvidenceLog } from "./evidence.ts";
@@ -52,8 +52,14 @@ export class Steward {
     await local.access.findNeighbours(view);
     await local.access.apply();
     this.#adoptAddress(view);
-    if (await local.yieldToSuccessor(view.members.filter(({ state }) => state === "foreign"))) {
-      this.#onStep(`stop etcd, because ${local.record.successor} has recovered the quorum without it`);
+    const mayHaveSwitched = ({ state }: MemberView) =>
+      state === "foreign" || (state === "silent" && local.record.nextAuthority !== undefined);
+    if (await local.followSuccessor(view.members.filter(mayHaveSwitched))) {
+      const { successor } = local.record;
+      this.#onStep(
+        successor ? `stop etcd, because ${successor} has gone on without it` : "take the new authority",
+      );
+      await this.supervise();
       return { kind: "none" };
     }
     // The host may have a new source address, such as a temporary one of IPv6, which the others then refuse.

@@ -4,7 +4,7 @@
  *
  * Source: CycloneDX 1.6 (ECMA-424); package URLs (ECMA-427).
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
 
@@ -26,13 +26,12 @@ export function bundledPackages(root: string, sources: readonly string[]): reado
   const folders = new Set(
     sources.flatMap((path) => /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []),
   );
-  return [...folders].toSorted().flatMap((folder) => {
+  return [...folders].toSorted().map((folder) => {
     const directory = join(root, folder);
-    const file = join(directory, "package.json");
-    // A package's own source map may name files that it does not have.
-    if (!existsSync(file)) return [];
-    const { name, version, license }: Package = JSON.parse(readFileSync(file, "utf8"));
-    return [{ name, version, license, directory }];
+    const { name, version, license }: Package = JSON.parse(
+      readFileSync(join(directory, "package.json"), "utf8"),
+    );
+    return { name, version, license, directory };
   });
 }
 

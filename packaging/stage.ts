@@ -15,9 +15,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { bundle } from "../cli/bundle/build.ts";
+import { bundle, sourcesFile } from "../cli/bundle/build.ts";
 import { commandInputsFolder, inputsFile } from "../cli/bundle/inputs.ts";
-import { pageSourcesFile } from "../cli/bundle/page.ts";
 import { createProgram } from "../cli/program.ts";
 import { declarationJsonSchema, declarationTypes } from "../features/sets/declaration/index.ts";
 import manifest from "../package.json" with { type: "json" };
@@ -56,10 +55,7 @@ function generatedFiles(
   bundled: string,
   nodeVersion: string,
 ): Readonly<Record<string, string>> {
-  const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
-    JSON.parse(readFileSync(join(bundled, name), "utf8")),
-  );
-  const packages = bundledPackages(root, sources);
+  const packages = bundledPackages(root, JSON.parse(readFileSync(join(bundled, sourcesFile), "utf8")));
   const program = describeCommand(createProgram());
   return {
     [inputsFile]: "[]",

@@ -4,7 +4,7 @@
  *
  * A port group is all pods that have a port of one name and protocol. Its members are pairs of address and number.
  */
-import { hash } from "node:crypto";
+import { lazyCrypto } from "../base/memory/index.ts";
 import { type Labels, matchesLabels, requiresLabel } from "./label-selector.ts";
 import {
   type LabelledNetwork,
@@ -62,7 +62,7 @@ export function portGroupId({ name, protocol }: NamedPort): string {
 }
 
 function idOf(selection: object): string {
-  return hash("sha256", JSON.stringify(selection)).slice(0, 16);
+  return lazyCrypto().hash("sha256", JSON.stringify(selection)).slice(0, 16);
 }
 
 export function selectsNodes(peer: SelectorPeer): boolean {

@@ -3,5 +3,5 @@ import { readFileSync } from "node:fs";
 import { ownFile } from "../base/files/index.ts";
 
 export function authorTypes(): string {
-  return readFileSync(ownFile(import.meta, "author.ts", "author.txt"), "utf8");
+  return readFileSync(ownFile(import.meta.dirname, "author.ts", "author.txt"), "utf8");
 }

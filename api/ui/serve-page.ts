@@ -75,7 +75,8 @@ let building: Promise<Readonly<Record<string, string>>> | undefined;
 
 /** A bundle contains the built page. A process that runs from the sources builds it, in a process that ends again. */
 async function readPageFile(name: string): Promise<string> {
-  if (extname(import.meta.filename) !== ".ts") return readFile(ownFile(import.meta, `ui/${name}`), "utf8");
+  if (extname(import.meta.filename) !== ".ts")
+    return readFile(ownFile(import.meta.dirname, `ui/${name}`), "utf8");
   building ??= promisify(execFile)(process.execPath, [join(import.meta.dirname, "../../cli/bundle/page.ts")])
     .then(({ stdout }) => JSON.parse(stdout))
     .finally(() => {

@@ -6,16 +6,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { FabricError } from "../errors/index.ts";
 
-/** `cli/bundle/launch.ts` adds the folder. */
-type ModuleMeta = Pick<ImportMeta, "dirname"> & { readonly ownFiles?: string };
-
 /**
- * Returns the path of a file beside the caller's source, or of its form in a bundle; cli/bundle/build.ts lists those.
+ * Returns the path of a file beside the caller's source, or of its form in a bundle; cli/bundle/build.ts lists those. `folder` is
+ * the caller's `import.meta.dirname`.
  * @throws CLI_FILES_REPLACED
  */
-export function ownFile(meta: ModuleMeta, name: string, inBundle = name.replace(/\.ts$/, ".cjs")): string {
-  if (meta.ownFiles === undefined) return join(meta.dirname, name);
-  const path = join(meta.ownFiles, inBundle);
+export function ownFile(folder: string, name: string, inBundle = name.replace(/\.ts$/, ".cjs")): string {
+  if (import.meta.filename.endsWith(".ts")) return join(folder, name);
+  const path = join(folder, inBundle);
   if (!existsSync(path)) throw filesReplaced(inBundle);
   return path;
 }

@@ -4,57 +4,60 @@
  *   node cli/bundle/build.ts         `dist/<id>/` and the link `dist/current`; does nothing if that is up to date
  *
  * Invariants: `dist/current` is always a complete bundle, also during a build and after a crash. The previous bundle is kept,
- * so that processes that still run from it can load their remaining files. Only koffi's native module stays outside.
+ * so that processes that still run from it can load their remaining files. All that a process loads after its start lies in a
+ * folder that is named after its digest, so no process gets code of another release. Only koffi's native module stays outside.
  */
-import { createHash, type Hash, randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import {
   mkdirSync,
   readdirSync,
   readlinkSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { basename, join, relative } from "node:path";
-import { Script } from "node:vm";
-import { type BuildOptions, build, type OutputFile, type Plugin } from "esbuild";
-import { narrowIndex, withNarrowImports } from "./barrels.ts";
-import { builtinOf, plainBuiltins } from "./builtins.ts";
+import { join, relative } from "node:path";
+import { build, type Plugin } from "rolldown";
 import { commandInputsFolder, type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
-import { buildPage, pageSourcesFile } from "./page.ts";
-import { reachOfCommands } from "./reach.ts";
-import { asScript } from "./scripts.ts";
-import { type Mappings, writeSourceLines } from "./source-lines.ts";
+import { buildPage } from "./page.ts";
+import { unreachedByCommand } from "./reach.ts";
 
-const program = "cli/run-program.ts";
-/** Entry points of threads. Like `required`, each becomes `DIGEST/NAME.cjs`, which `ownFile` finds. */
+/** File in the bundle's directory that lists the sources of its code and of the web page, for the licences of their packages. */
+export const sourcesFile = "sources.json";
+
 const threads = {
   worker: "dns/fast/worker.ts",
   "disk-thread": "store/sqlite/disk-thread.ts",
   "module-thread": "render/evaluate/module-thread.ts",
 };
-/** Modules that a running thread loads synchronously. */
-const required = { re2: "registry/regex/re2.ts" };
-const entries = { heddle: program, ...threads, ...required };
+/** Each becomes `NAME.cjs`, which launch.ts or `ownFile` finds. */
+const entries = {
+  launch: "cli/bundle/launch.ts",
+  program: "cli/run-program.ts",
+  re2: "registry/regex/re2.ts",
+  ...threads,
+};
+/** Files that `ownFile` finds, by their name in the bundle. */
+const copied = {
+  "author.txt": "render/author.ts",
+  "flow-cache.o": "overlay/fast-path/flow-cache.o",
+};
 /** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
 const besides = [
-  "cli/bundle/barrels.ts",
   "cli/bundle/build.ts",
-  "cli/bundle/builtins.ts",
   "cli/bundle/page.ts",
   "cli/bundle/reach.ts",
-  "cli/bundle/scripts.ts",
   "node_modules/.package-lock.json",
 ];
 
 /** pino is CommonJS, so every process would load its transports and its redaction, which daemon/process/log.ts does not use. */
 const leanPino: Plugin = {
   name: "lean pino",
-  setup({ onLoad }) {
-    onLoad({ filter: /\/node_modules\/pino\/lib\/(?:transport|multistream|redaction)\.js$/ }, () => ({
-      contents: "module.exports = undefined;",
-    }));
+  load: {
+    filter: { id: /\/node_modules\/pino\/lib\/(?:transport|multistream|redaction)\.js$/ },
+    handler: () => "module.exports = undefined;",
   },
 };
 
@@ -67,7 +70,7 @@ export async function bundle(root: string): Promise<string> {
   const directory = join(dist, id);
   mkdirSync(directory, { recursive: true });
   try {
-    await write(root, directory);
+    await write(realpathSync(root), directory);
   } catch (error) {
     rmSync(directory, { recursive: true, force: true });
     // A concurrent build was faster and removed this directory.
@@ -102,156 +105,74 @@ async function write(root: string, directory: string): Promise<void> {
     return content;
   };
   for (const path of besides) read(path);
-  const ownFiles = new Map<string, string | Buffer>([
-    ["author.txt", read("render/author.ts")],
-    ["flow-cache.o", read("overlay/fast-path/flow-cache.o")],
-  ]);
-  const textOf = sourceTexts(read);
-  const shared = {
-    absWorkingDir: root,
-    outdir: directory,
-    bundle: true,
-    platform: "node",
-    target: "node26",
-    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
-    // V8 keeps the text of every loaded file. Names stay, for stack traces and profiles.
-    minifyWhitespace: true,
-    minifySyntax: true,
-    lineLimit: 200,
-    legalComments: "none",
-    metafile: true,
-    write: false,
-    logLevel: "error",
-  } as const satisfies BuildOptions;
-  const launcher = await build({
-    ...shared,
-    entryPoints: ["cli/bundle/launch.ts"],
-    globalName: "launcher",
-    format: "iife",
-    plugins: [ownSources(root, textOf), plainBuiltins],
-  });
-  const ofEveryCommand = new Set(inputs.keys());
-  const { outputFiles, metafile } = await build({
-    ...shared,
-    entryPoints: entries,
-    entryNames: "[name]-[hash]",
-    splitting: true,
-    format: "esm",
-    define: { "import.meta": "$meta" },
-    // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
-    mainFields: ["module", "main"],
-    plugins: [ownSources(root, (path) => withPrelude(path, textOf(path))), plainBuiltins, leanPino],
-    sourcemap: "external",
-    sourcesContent: false,
-  });
-  const startedBy = (path: string) =>
-    Object.entries(entries).flatMap(([name, source]) =>
-      inputs.has(path) && textOf(path).includes(`ownFile(import.meta, "${name}.ts")`) ? [source] : [],
-    );
-  mkdirSync(join(directory, commandInputsFolder));
-  for (const [command, paths] of reachOfCommands(metafile, program, startedBy)) {
-    const list = [...inputs.values()].filter(([path]) => paths.has(path) || ofEveryCommand.has(path));
-    writeFileSync(join(directory, commandInputsFolder, `${command}.json`), JSON.stringify(list));
-  }
-  const page = await buildPage(root, read);
-  for (const [name, text] of Object.entries(page.files)) ownFiles.set(`ui/${name}`, text);
-  const hash = writeChunks(root, directory, outputFiles);
-  for (const content of ownFiles.values()) hash.update(content);
-  const digest = hash.digest("hex").slice(0, 16);
-  const chunkOf = (source: string) =>
-    basename(Object.entries(metafile.outputs).find(([, each]) => each.entryPoint === source)?.[0] ?? "");
-  const launch = (start: string, filename: string, source: string) => {
-    const entry = `{filename:${filename},chunk:"${chunkOf(source)}",digest:"${digest}"}`;
-    return inAscii(
-      `"use strict";${launcher.outputFiles[0]?.text}module.exports=launcher.${start}(${entry});\n`,
-    );
+  const commandInputs: Plugin = {
+    name: "inputs of commands",
+    generateBundle(_, files) {
+      const chunks = Object.values(files).filter((file) => file.type === "chunk");
+      mkdirSync(join(directory, commandInputsFolder));
+      for (const [command, unreached] of unreachedByCommand(chunks, (id) => this.getModuleInfo(id))) {
+        const list = [...inputs.values()].filter(([path]) => !unreached.has(join(root, path)));
+        writeFileSync(join(directory, commandInputsFolder, `${command}.json`), JSON.stringify(list));
+      }
+    },
   };
-  writeFileSync(join(directory, "heddle.cjs"), launch("launchProgram", "__filename", program));
-  for (const [name, source] of Object.entries(threads))
-    ownFiles.set(`${name}.cjs`, launch("launchModule", 'require.resolve("../heddle.cjs")', source));
-  for (const [name, source] of Object.entries(required))
-    ownFiles.set(`${name}.cjs`, `module.exports=$chunkNow("./${chunkOf(source)}");\n`);
+  const { output } = await build({
+    cwd: root,
+    input: entries,
+    platform: "node",
+    tsconfig: false,
+    // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
+    resolve: { mainFields: ["module", "main"] },
+    treeshake: { moduleSideEffects: (_, isExternal) => (isExternal ? false : undefined) },
+    // An inlined constant would hide its source from reach.ts.
+    optimization: { inlineConst: false },
+    plugins: [ownSources(root, read), leanPino, commandInputs],
+    checks: { pluginTimings: false },
+    write: false,
+    output: {
+      dir: root,
+      format: "cjs",
+      strict: true,
+      entryFileNames: "[name].cjs",
+      chunkFileNames: "[name]-[hash].cjs",
+      // V8 keeps the text of every loaded file, with two bytes per character unless it is ASCII. Names stay, for stack traces
+      // and profiles, and because cli/program.ts finds a definition by the name of its function.
+      minify: {
+        mangle: false,
+        compress: { keepNames: { function: true, class: true } },
+        codegen: { asciiOnly: true },
+      },
+      comments: false,
+      sourcemap: "hidden",
+      sourcemapExcludeSources: true,
+    },
+  });
+  const page = await buildPage(root, read);
+  const files = [
+    ...output.map((file) => [file.fileName, file.type === "chunk" ? file.code : file.source] as const),
+    ...Object.entries(copied).map(([name, path]) => [name, read(path)] as const),
+    ...Object.entries(page.files).map(([name, text]) => [`ui/${name}`, text] as const),
+  ];
+  const hash = files.reduce((sum, [name, content]) => sum.update(name).update(content), createHash("sha256"));
+  const digest = hash.digest("hex").slice(0, 16);
   mkdirSync(join(directory, digest, "ui"), { recursive: true });
-  for (const [name, content] of ownFiles) writeFileSync(join(directory, digest, name), content);
-  writeFileSync(join(directory, pageSourcesFile), JSON.stringify(page.sources));
+  for (const [name, content] of files) writeFileSync(join(directory, digest, name), content);
+  writeFileSync(join(directory, "heddle.cjs"), `require("./${digest}/launch.cjs").launch();\n`);
+  const modules = output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+  const sources = [...modules.map((path) => relative(root, path)), ...page.sources];
+  writeFileSync(join(directory, sourcesFile), JSON.stringify(sources));
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));
 }
 
-/** Writes the chunks and their tables of source lines. Returns the unfinished hash of the chunks. */
-function writeChunks(root: string, directory: string, files: readonly OutputFile[]): Hash {
-  const texts = new Map(files.map(({ path, text }) => [basename(path), text]));
-  const origins = new Map<string, Mappings>();
-  const digest = createHash("sha256");
-  for (const [name, text] of texts) {
-    const map = texts.get(`${name}.map`);
-    if (map === undefined) continue;
-    const script = inAscii(asScript(text, (chunk) => texts.get(chunk)?.trim() === ""));
-    // Throws for what only a module may contain, such as `await` at the top level.
-    new Script(script, { filename: name });
-    writeFileSync(join(directory, name), script);
-    digest.update(script);
-    const { sources, mappings }: Mappings = JSON.parse(map);
-    origins.set(name, {
-      sources: sources.map((path) => sourceOf(path, relative(root, directory))),
-      // A script has one more line at its start.
-      mappings: `;${mappings}`,
-    });
-  }
-  writeSourceLines(directory, origins);
-  return digest;
-}
-
-/**
- * V8 keeps the source of a chunk, with two bytes per character if a single one needs that. esbuild escapes strings, but not
- * comments and regular expressions.
- */
-function inAscii(code: string): string {
-  return code.replace(/[\u0080-\uffff]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-/** Returns the path in the project for a source of a source map, without the query that a plugin added. */
-function sourceOf(source: string, directory: string): string {
-  const [path = ""] = source.split("?");
-  return builtinOf(path) ?? join(directory, path);
-}
-
-/** Every thread has its own globals. The imports share a line with the code that follows, so that line numbers stay correct. */
-const prelude = 'import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";';
-
-/** Adds the prelude to the entry point of a thread, and passes imports of a computed path to chunks.ts. */
-function withPrelude(path: string, text: string): string {
-  const start = [program, ...Object.values(threads)].includes(path) ? prelude : "";
-  return start + text.replace(/\bawait import\((?!\s*")/g, () => "await $chunk(");
-}
-
-/** Returns a function that reads each source once. */
-function sourceTexts(read: (path: string) => Buffer): (path: string) => string {
-  const texts = new Map<string, string>();
-  return (path) => {
-    const text = texts.get(path) ?? read(path).toString();
-    texts.set(path, text);
-    return text;
-  };
-}
-
-/** `textOf` takes a path relative to the project. */
-function ownSources(root: string, textOf: (path: string) => string): Plugin {
+/** Reads the sources with `read`, which takes a path relative to the project. Every thread has its own `Error`, so each gets stacks.ts. */
+function ownSources(root: string, read: (path: string) => Buffer): Plugin {
+  const stacks = `import ${JSON.stringify(join(root, "cli/bundle/stacks.ts"))};`;
   return {
     name: "own sources",
-    setup({ onLoad, onResolve }) {
-      onResolve({ filter: /^\/cli\// }, ({ path }) => ({ path: join(root, path) }));
-      // esbuild first looks for a file with the query in its name, and fails if that name exceeds 255 bytes.
-      onResolve({ filter: /\/index\.ts\?.{200}/ }, ({ path, resolveDir }) => {
-        const [file = "", query] = path.split("?");
-        return { path: join(resolveDir, file), suffix: `?${query}`, sideEffects: false };
-      });
-      onLoad({ filter: /\.(ts|json)$/ }, ({ path, suffix }) => {
-        const own = relative(root, path);
-        if (own.startsWith("..") || own.includes("node_modules/")) return undefined;
-        if (own.endsWith(".json")) return { contents: textOf(own), loader: "json" };
-        const text = basename(path) === "index.ts" ? narrowIndex(textOf(own), suffix) : textOf(own);
-        return { contents: withNarrowImports(text), loader: "ts" };
-      });
+    load(file) {
+      const path = relative(root, file);
+      if (!file.startsWith(root) || path.includes("node_modules/")) return undefined;
+      return `${Object.values(threads).includes(path) ? stacks : ""}${read(path).toString()}`;
     },
   };
 }

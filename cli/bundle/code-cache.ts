@@ -1,6 +1,7 @@
 /**
- * Keeps V8's compiled code of a bundle's chunks between runs. Node's own cache holds only the top level of a file, and costs a
- * lookup per file. This one is written after the code has run, so it also holds the functions that were called.
+ * Keeps V8's compiled code of a bundle's chunks between runs. It is written after the code has run, so it holds the functions that
+ * were called. `module.enableCompileCache` holds only the top level of each file, and cannot meet the budget of 0.7 s for the start
+ * of a process, during which DNS queries wait: with it, `heddle up` needs 45 % more CPU time until it is ready (0.5 to 0.6 s without).
  *
  * Each kind of process has its own files, because it calls other functions. A run that ends at once, such as one with `--help`
  * or a wrong option, has called few of them, so the next run that lasts replaces its files.
@@ -21,7 +22,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { Script } from "node:vm";
+import { Script, constants as vm } from "node:vm";
 import { crc32 } from "node:zlib";
 import { makeDirectory } from "../../base/files/index.ts";
 
@@ -63,10 +64,7 @@ export class CodeCache {
     return (name, source, filename) => {
       const isCached = code.has(name);
       const cachedData = (isCached ? code : read(this.#precompiled(name, tag))).get(name);
-      const script = new Script(
-        source,
-        cachedData instanceof Buffer ? { filename, cachedData } : { filename },
-      );
+      const script = newScript(source, filename, cachedData instanceof Buffer ? { cachedData } : {});
       code.set(name, script);
       if (!isCached || script.cachedDataRejected) this.#saveLater(file, code);
       return script;
@@ -75,7 +73,7 @@ export class CodeCache {
 
   /** Compiles a chunk, and keeps what has run of it by the end. A process starts from this while it has no file of its own. */
   readonly precompile: Compile = (name, source, filename) => {
-    const script = new Script(source, { filename });
+    const script = newScript(source, filename);
     this.#saveLater(this.#precompiled(name, engineTag()), new Map([[name, script]]));
     return script;
   };
@@ -114,6 +112,16 @@ export class CodeCache {
       // For example a read-only installation, or another user's.
     }
   }
+}
+
+/** The first line of a source is the head of its function. */
+function newScript(source: string, filename: string, cached: { cachedData?: Buffer } = {}): Script {
+  return new Script(source, {
+    filename,
+    lineOffset: -1,
+    importModuleDynamically: vm.USE_MAIN_CONTEXT_DEFAULT_LOADER,
+    ...cached,
+  });
 }
 
 /** Cached code starts with V8's version and flags. Processes that differ in them would overwrite each other's files. */

@@ -3,7 +3,6 @@
  * unchanged. Otherwise its content decides, for example after the tree was copied or in an image layer. Costs one stat(2) per
  * file, before anything else is loaded. As in git, a change that keeps size and time is not detected.
  */
-import { hash } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
@@ -50,5 +49,6 @@ export function isCurrent(root: string, bundle: string, { byTimes, command = "" 
 }
 
 function digestOf(content: Buffer): string {
-  return hash("sha256", content, "base64url");
+  // An import would cost every command the time to load this module.
+  return process.getBuiltinModule("node:crypto").hash("sha256", content, "base64url");
 }

@@ -1,94 +1,86 @@
 /**
- * Starts a bundled process or thread, and loads its chunks (see scripts.ts). This file and its imports are the only CommonJS of
- * `dist/<id>/`, and are compiled at every start, so they stay small. A process runs the sources if they changed since the build;
- * they are slower to start and use more memory.
+ * Starts a bundled process, and runs its chunks with their cached code (code-cache.ts). It runs the sources if they changed since
+ * the build; they are slower to start and use more memory. Node compiles this file and its imports at every start, so they stay small.
  */
+import "./stacks.ts";
 import { readdirSync, readFileSync } from "node:fs";
+import { createRequire, Module } from "node:module";
 import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { filesReplaced } from "../../base/files/index.ts";
 import { compileCacheOf } from "../compile-cache.ts";
 import { hideSecrets } from "../process-name.ts";
 import { CodeCache, type Compile } from "./code-cache.ts";
 import { isCurrent } from "./inputs.ts";
 
-export interface Entry {
-  /** Path of `heddle.cjs`. */
-  readonly filename: string;
-  /** File name of the first chunk. */
-  readonly chunk: string;
-  /** Digest of all chunks and other files. It names the folder of those files (base/files/own-file.ts). */
-  readonly digest: string;
-}
-
 type Program = typeof import("../run-program.ts");
 
 /** Node's exit status for a program that still waits when nothing can wake it. */
 const unsettledStatus = 13;
+const chunks = import.meta.dirname;
+const root = join(chunks, "..", "..", "..");
+const nodeRequire = createRequire(import.meta.filename);
 
-export async function launchProgram(entry: Entry): Promise<void> {
+export async function launch(): Promise<void> {
   hideSecrets();
-  const bundle = dirname(entry.filename);
-  const root = join(bundle, "..", "..");
-  if (process.argv[2] === "--precompile") return precompile(entry);
+  const [, , command] = process.argv;
+  const role = ["up", "agent", "server"].find((each) => each === command);
+  const cache = new CodeCache(compileCacheOf(root), chunks, role);
+  if (command === "--precompile") return precompile(cache.precompile);
   const unsettled = () => {
     process.exitCode ??= unsettledStatus;
   };
   process.on("beforeExit", unsettled);
-  if (isCurrent(root, bundle, { command: process.argv[2] }))
-    await (launchModule(entry) as Program).runProgram();
+  if (isCurrent(root, dirname(chunks), { command })) await loadProgram(cache.open).runProgram();
   else await import(join(root, "cli", "main.ts"));
   process.off("beforeExit", unsettled);
 }
 
 /** The packages do this before an upgrade restarts the units, because DNS queries wait for the start. */
-async function precompile(entry: Entry): Promise<void> {
-  const bundle = dirname(entry.filename);
-  const { precompile: compile } = cacheOf(entry);
-  const others = new Set(readdirSync(bundle).filter((each) => each.endsWith(".js")));
-  const program = launchModule(entry, () => (name, source, filename) => {
-    others.delete(name);
-    return compile(name, source, filename);
-  }) as Program;
-  await program.loadProcesses();
-  for (const name of others)
-    compile(name, readFileSync(`${bundle}/${name}`, "utf8"), pathToFileURL(`${bundle}/${name}`).href);
+async function precompile(compile: Compile): Promise<void> {
+  await loadProgram(() => compile).loadProcesses();
+  for (const name of readdirSync(chunks).filter((each) => each.endsWith(".cjs")))
+    if (!nodeRequire.cache[`${chunks}/${name}`]) compile(name, sourceOf(name), `${chunks}/${name}`);
 }
 
-function cacheOf({ filename, digest }: Entry): CodeCache {
-  const bundle = dirname(filename);
-  const kind = ["up", "agent", "server"].find((role) => role === process.argv[2]);
-  return new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`, kind);
-}
-
-/** Returns the exports of the first chunk. */
-export function launchModule(entry: Entry, compilerOf = cacheOf(entry).open): unknown {
-  const { filename, chunk, digest } = entry;
-  const bundle = dirname(filename);
-  const meta = {
-    filename,
-    dirname: bundle,
-    url: pathToFileURL(filename).href,
-    ownFiles: join(bundle, digest),
-  };
-  const bundleUrl = meta.url.slice(0, meta.url.lastIndexOf("/"));
-  const importFile = (url: string) => import(url);
-  const loaded = new Map<string, object>();
+/** The chunks enter Node's own list of modules, so a thread has one instance of each, whoever loads it. */
+function loadProgram(compilerOf: (first: string) => Compile): Program {
   /** Set while a chunk loads its imports. */
   let compile: Compile | undefined;
-  const load = (name: string): object => {
-    const known = loaded.get(name);
-    if (known) return known;
-    const source = readFileSync(`${bundle}/${name}`, "utf8");
+  const load = (path: string): unknown => {
+    if (!path.startsWith("./")) return nodeRequire(path);
+    const name = path.slice("./".length);
+    const file = `${chunks}/${name}`;
+    const known = nodeRequire.cache[file];
+    if (known) return known.exports;
+    const source = sourceOf(name);
+    const module = Object.assign(new Module(file), { filename: file, loaded: true });
     const outer = compile;
     compile ??= compilerOf(name);
+    nodeRequire.cache[file] = module;
     try {
-      const run = compile(name, source, `${bundleUrl}/${name}`).runInThisContext({ displayErrors: false });
-      const exported: object = run(load, importFile, meta);
-      loaded.set(name, exported);
-      return exported;
+      compile(name, source, file).runInThisContext({ displayErrors: false })(
+        module.exports,
+        load,
+        module,
+        file,
+        chunks,
+      );
+      return module.exports;
+    } catch (error) {
+      delete nodeRequire.cache[file];
+      throw error;
     } finally {
       compile = outer;
     }
   };
-  return load(chunk);
+  return load("./program.cjs") as Program;
+}
+
+/** An upgrade removes the chunks that a running process has not loaded yet. @throws CLI_FILES_REPLACED */
+function sourceOf(name: string): string {
+  try {
+    return `(function(exports,require,module,__filename,__dirname){\n${readFileSync(`${chunks}/${name}`, "utf8")}\n})`;
+  } catch (cause) {
+    throw (cause as NodeJS.ErrnoException).code === "ENOENT" ? filesReplaced(name, cause) : cause;
+  }
 }

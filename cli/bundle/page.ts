@@ -7,9 +7,6 @@ import { readFileSync } from "node:fs";
 import { basename, extname, join, relative } from "node:path";
 import { build, type Loader } from "esbuild";
 
-/** File in the bundle's directory that lists the page's sources, for the licences of its packages. */
-export const pageSourcesFile = "page-sources.json";
-
 export interface Page {
   /** Contents by file name. */
   readonly files: Readonly<Record<string, string>>;

@@ -1,27 +1,26 @@
 /**
- * Makes stack traces of a bundled process show source files and lines. Loaded first in every thread. Costs nothing until a
- * stack is read, then 0.5 ms per frame.
+ * Makes stack traces of a bundled process show source files and lines. Loaded first in every thread. It reads the map of a chunk
+ * only for a stack trace, whereas `--enable-source-maps` reads all maps at each start, which costs 40 MiB and half a second.
  */
-import { dirname, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { sourceLine } from "./source-lines.ts";
-
-const bundle = import.meta.dirname;
-const root = pathToFileURL(join(bundle, "..", "..", "/")).href;
+import { readFileSync } from "node:fs";
+import { SourceMap } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 
 Error.prepareStackTrace = (error, frames) =>
-  [Error.prototype.toString.call(error), ...frames.map((frame) => `    at ${inSources(String(frame))}`)].join(
-    "\n",
-  );
+  [Error.prototype.toString.call(error), ...frames.map((frame) => `    at ${inSources(frame)}`)].join("\n");
 
-function inSources(frame: string): string {
-  return frame.replace(
-    /(file:\/\/[^\s()]+):(\d+):(\d+)/,
-    (place, file: string, line: string, column: string) => {
-      const path = fileURLToPath(file);
-      const origin =
-        dirname(path) === bundle ? sourceLine(bundle, path, Number(line), Number(column)) : undefined;
-      return origin ? `${root}${origin.source}:${origin.line}` : place;
-    },
-  );
+function inSources(frame: NodeJS.CallSite): string {
+  const [text, chunk] = [String(frame), frame.getFileName()];
+  const [line, column] = [frame.getLineNumber() ?? 1, frame.getColumnNumber() ?? 1];
+  if (!chunk?.startsWith(import.meta.dirname)) return text;
+  try {
+    const origin = new SourceMap(JSON.parse(readFileSync(`${chunk}.map`, "utf8"))).findOrigin(line, column);
+    if (!("fileName" in origin)) return text;
+    const source = pathToFileURL(join(import.meta.dirname, "..", "..", "..", origin.fileName)).href;
+    return text.replace(`${chunk}:${line}:${column}`, () => `${source}:${origin.lineNumber}`);
+  } catch {
+    // An upgrade has removed the map.
+    return text;
+  }
 }

@@ -17,6 +17,7 @@ import {
   runningProcesses,
   runsEtcd,
 } from "../../daemon/index.ts";
+import { loadFastPathObstacles } from "../../features/index.ts";
 import { missingCapabilities } from "../../kernel/index.ts";
 import { confirmedReading, hasSettled, settleTimeoutMs } from "../confirmed-reading.ts";
 import { connect } from "../connection.ts";
@@ -148,7 +149,6 @@ async function examineOnce({ runDir, dataDir, fix = false }: DoctorOptions): Pro
 async function fastPathNotes({ facts }: Reported): Promise<readonly string[]> {
   const isUnset = facts && "uses" in facts && facts.uses.fastPath === "unset";
   if (!isUnset || capabilityGap()) return [];
-  const { loadFastPathObstacles } = await import("../../features/index.ts");
   if (await (await loadFastPathObstacles()).fastPathObstacle()) return [];
   return [
     "the fast path would give containers about twice the throughput per CPU second for streams and requests, but relaxes the host's connection tracking; to turn it on, set `fast-path: true` in the configuration file and restart Heddle, or use `--fast-path`; `fast-path: false` ends this note",

@@ -1,8 +1,8 @@
 /** `heddle network create | update | ls | rm`. */
 
-import { randomBytes } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { lazyCrypto } from "../../base/memory/index.ts";
 import { tenantLabel } from "../../base/tenancy/index.ts";
 import { count } from "../../base/text/index.ts";
 import { uniqueLocalBlock } from "../../host/index.ts";
@@ -150,7 +150,7 @@ function isIpv6({ cidr }: { readonly cidr: string }): boolean {
 }
 
 function newIpv6Pool(): { readonly cidr: string } {
-  return { cidr: uniqueLocalBlock(randomBytes(5)) };
+  return { cidr: uniqueLocalBlock(lazyCrypto().randomBytes(5)) };
 }
 
 function showPools({ pools }: NetworkRecord): string {

@@ -49,6 +49,8 @@ import { sharedSettingsOption } from "../shared-settings.ts";
 import { publicIpOption, wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
+export { loadParts } from "../../features/index.ts";
+
 type UpFlags = AgentFlags &
   Pick<
     ServerFlags,

@@ -9,6 +9,7 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { checkBounded, parseYaml, readBytes } from "../../base/files/index.ts";
 import { type Declaration, loadDeclarations, type SetRequest, setLimits } from "../../features/index.ts";
 import { loadMistakeFinder } from "../../policy/index.ts";
+import { importModule } from "../../render/index.ts";
 import { fileOrInput } from "../standard-input.ts";
 import { checkContent, isFreeText } from "./check-content.ts";
 
@@ -113,7 +114,6 @@ async function parseText(name: string, text: string, splitAdvice: string): Promi
 }
 
 async function runModule(path: string, text: string): Promise<Parsed> {
-  const { importModule } = await import("../../render/index.ts");
   hideExperimentalWarnings();
   const outcome = await importModule(resolve(path), new Map());
   if (!("exported" in outcome)) {

@@ -261,6 +261,6 @@ async function asProcess<Flags extends ProcessFlags>(
 
 /** Loads the code with which the processes start, so that V8 compiles the functions that loading calls. */
 export async function loadProcesses(): Promise<void> {
-  await Promise.all([import("../commands/run.ts"), import("../config/config-file.ts")]);
-  await (await import("../../features/index.ts")).loadParts();
+  await import("../config/config-file.ts");
+  await (await import("../commands/run.ts")).loadParts();
 }

@@ -144,7 +144,7 @@ export class WorkerUdpListener {
   #startWorker(): Worker {
     const { bounds, limits, cookies, rate, onEnded } = this.#facts;
     Atomics.store(this.#words, word.passed, 0);
-    const worker = new Worker(ownFile(import.meta, "worker.ts"), {
+    const worker = new Worker(ownFile(import.meta.dirname, "worker.ts"), {
       workerData: {
         fd: this.#fd,
         clientAddressBytes: this.#clientAddressBytes,

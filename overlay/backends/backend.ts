@@ -2,8 +2,9 @@
  * The contract of a backend: how the nodes of a network reach each other. Users choose it by its name in `index.ts`.
  * Backends are pure: they return kernel entries and devices as data, which the plan compares with the kernel. Entries that a backend no longer returns disappear from the node, so it needs no code for removal.
  */
-import { createHash } from "node:crypto";
+
 import { type Cidr, type Ip, privateMac } from "../../base/addr/index.ts";
+import { lazyCrypto } from "../../base/memory/index.ts";
 import { type LinkSpec, mainTable, type RoutePath, spreadMetric } from "../../kernel/index.ts";
 import type { FabricNetwork, FabricSelf, RemoteNode } from "../desired.ts";
 import type { BridgeLink, Segment } from "../endpoint/spec.ts";
@@ -106,7 +107,9 @@ export function segmentOn(
   name: string,
   { self, network, underlayMtu }: Pick<BackendContext, "self" | "network" | "underlayMtu">,
 ): Segment {
-  const mac = privateMac(createHash("sha256").update(`bridge ${network.name} ${self.name}`).digest());
+  const mac = privateMac(
+    lazyCrypto().createHash("sha256").update(`bridge ${network.name} ${self.name}`).digest(),
+  );
   const mtu = fabricMtu(underlayMtu, self.underlay);
   const alias = deviceAlias(`bridge ${network.name}`);
   return { bridge: { kind: "bridge", name, mac, mtu, alias }, pools: network.pools };

@@ -11,7 +11,7 @@
  *
  * Cost: per network and node 2 links and 1 route per pool; per remote node 1 FDB entry, and 1 per static address.
  */
-import { createHash } from "node:crypto";
+
 import {
   type Cidr,
   cidrContains,
@@ -25,6 +25,7 @@ import {
   type Vni,
   vniMax,
 } from "../../base/addr/index.ts";
+import { lazyCrypto } from "../../base/memory/index.ts";
 import { mainTable, scopeHost } from "../../kernel/index.ts";
 import type { FabricNetwork, RemoteNode } from "../desired.ts";
 import { containerMac, gateway4, hostPrefix, routeProtocol } from "../entry/ownership.ts";
@@ -131,7 +132,7 @@ export function tunnelName({ name }: FabricNetwork): string {
 }
 
 function hashOf(text: string): Buffer {
-  return createHash("sha256").update(text).digest();
+  return lazyCrypto().createHash("sha256").update(text).digest();
 }
 
 export const bridge: Backend = {

@@ -7,7 +7,7 @@
  * - nftables objects are in the tables `inet heddle` and `bridge heddle`.
  * - Neighbour and FDB entries cannot be marked; they belong to Heddle exactly when their device does.
  */
-import { createHash } from "node:crypto";
+
 import {
   cidrContains,
   cidrFromIp,
@@ -21,6 +21,7 @@ import {
   parseIpv6,
   privateMac,
 } from "../../base/addr/index.ts";
+import { lazyCrypto } from "../../base/memory/index.ts";
 import type { Link } from "../../kernel/index.ts";
 
 /** rtm_protocol of every route of Heddle. */
@@ -94,7 +95,7 @@ const aliasMax = 255;
 
 /** `hd` and 12 hex digits of a hash: the same for the same interface after a restart, 14 characters. */
 export function hostInterfaceName(containerId: string, ifname: string): string {
-  const hash = createHash("sha256").update(`${containerId}\0${ifname}`).digest("hex");
+  const hash = lazyCrypto().createHash("sha256").update(`${containerId}\0${ifname}`).digest("hex");
   return `${hostPrefix}${hash.slice(0, 12)}`;
 }
 
@@ -108,7 +109,7 @@ export function peerInterfaceName(hostIfname: string): string {
  * quarantine has the same MAC, so no cache can hold a wrong pair. A repeated attach also gets the same result.
  */
 export function containerMac(ip: Ip): Mac {
-  return privateMac(createHash("sha256").update(`container ${ip}`).digest());
+  return privateMac(lazyCrypto().createHash("sha256").update(`container ${ip}`).digest());
 }
 
 export function endpointAlias(containerId: string, ifname: string): string {

@@ -38,7 +38,7 @@ export class FlowCache {
 
   /** `linkIndexes` are the links that may have the programs of an earlier agent. @throws KERNEL_REFUSED */
   constructor(control: Pick<TrafficControl, "load">, linkIndexes: readonly number[]) {
-    const file = readFileSync(ownFile(import.meta, "flow-cache.o"));
+    const file = readFileSync(ownFile(import.meta.dirname, "flow-cache.o"));
     // With the shared settings, the earlier programs step aside too, even if this agent never gets to replace them.
     this.#object = control.load(file, { maps: [...lastingMaps, "settings"], linkIndexes });
     this.setAside(true);

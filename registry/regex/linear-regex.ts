@@ -23,7 +23,7 @@ export class LinearRegex {
   constructor(pattern: string) {
     if (stepsOf(pattern) > regexStepsMax)
       throw invalidPattern(`error parsing regexp: it needs more than ${regexStepsMax} steps`);
-    engine ??= require(ownFile(import.meta, "re2.ts")) as typeof import("./re2.ts");
+    engine ??= require(ownFile(import.meta.dirname, "re2.ts")) as typeof import("./re2.ts");
     try {
       this.#compiled = engine.RE2JS.compile(pattern);
     } catch (cause) {

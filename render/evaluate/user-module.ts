@@ -51,7 +51,7 @@ export class UserModule {
   }
 
   #start(): Worker {
-    const thread = new Worker(ownFile(import.meta, "module-thread.ts"), {
+    const thread = new Worker(ownFile(import.meta.dirname, "module-thread.ts"), {
       workerData: { path: this.#path },
       stdout: true,
       execArgv: ["--disable-warning=ExperimentalWarning"],

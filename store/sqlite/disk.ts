@@ -41,7 +41,7 @@ export async function withDiskThreads<T>(count: number, work: () => Promise<T>):
 
 function newThread(): Worker {
   // Options of the main thread, such as a test runner's loader, do not apply to this thread.
-  return new Worker(ownFile(import.meta, "disk-thread.ts"), { execArgv: [] });
+  return new Worker(ownFile(import.meta.dirname, "disk-thread.ts"), { execArgv: [] });
 }
 
 export class WorkerDisk implements Disk {

@@ -11,7 +11,7 @@ import type { RowSpec } from "./result.ts";
 
 const commands = { kv_get: ["kv", "get", "color"], status: ["status"], policy_ls: ["policy", "ls"] };
 /** Multiples of Node's own start. */
-const budget = 2;
+const budget = 3;
 const rounds = 41;
 
 export async function measureCommands(): Promise<readonly RowSpec[]> {

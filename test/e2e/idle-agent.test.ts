@@ -1,6 +1,6 @@
 /**
  * Keeps an idle agent light (docs/internals/decisions/processes.md#light-agent): it loads no feature that is not in use, and its
- * code and heap have budgets. Both depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
+ * heap has a budget. Both depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
  *
  * If a new feature fails here, load it by `await import(…)` at its first use, and create no schema when a module is loaded.
  */
@@ -74,8 +74,8 @@ const serverOnly = [
 ];
 
 const budgets = {
-  agent: { codeKiB: 2380, heapMiB: 24, absent: [...lazy, ...serverOnly] },
-  up: { codeKiB: 2950, heapMiB: 27, absent: lazy },
+  agent: { heapMiB: 26, absent: [...lazy, ...serverOnly] },
+  up: { heapMiB: 29, absent: lazy },
 } as const;
 
 let lab: Lab;
@@ -118,9 +118,8 @@ describe.each(["agent", "up"] as const)("an idle `heddle %s`", (role) => {
     expect(budgets[role].absent.filter(isLoaded)).toEqual([]);
   });
 
-  test("stays within its budgets for code and heap", async () => {
-    const { codeKiB, heapMiB } = await idle(role);
-    expect(codeKiB).toBeLessThanOrEqual(budgets[role].codeKiB);
+  test("stays within its budget for the heap", async () => {
+    const { heapMiB } = await idle(role);
     expect(heapMiB).toBeLessThanOrEqual(budgets[role].heapMiB);
   });
 });

@@ -17,7 +17,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { pageSourcesFile } from "../../cli/bundle/page.ts";
+import { sourcesFile } from "../../cli/bundle/build.ts";
 import { packagedEtcd } from "../../daemon/server/replication/member/program.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { run } from "./command.ts";
@@ -83,16 +83,12 @@ function librariesOf(path: string): readonly string[] {
   return [...stdout.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] ?? "");
 }
 
-/** Copies the bundle's dependencies and the bundler. */
+/** Copies the bundle's dependencies and the bundlers. */
 function copyPackages(root: string): void {
-  const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
-    JSON.parse(readFileSync(join(projectRoot, "dist/current", name), "utf8")),
-  );
+  const sources: string[] = JSON.parse(readFileSync(join(projectRoot, "dist/current", sourcesFile), "utf8"));
   // A scope is copied whole, because the bundler also resolves the packages of which it keeps nothing.
   const bundled = sources.flatMap((path) => /^node_modules\/([^/]+)/.exec(path)?.[1] ?? []);
   const modules = realpathSync(join(projectRoot, "node_modules"));
-  // A package's own source map may name files that it does not have.
-  const names = [...new Set([...bundled, "esbuild", "@esbuild", "@koromix"])];
-  for (const name of names.filter((each) => existsSync(join(modules, each))))
+  for (const name of new Set([...bundled, "esbuild", "@esbuild", "rolldown", "@rolldown", "@koromix"]))
     cpSync(join(modules, name), join(root, "opt/heddle/node_modules", name), { recursive: true });
 }

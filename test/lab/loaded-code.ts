@@ -1,11 +1,8 @@
 /** Records the code that a bundled process and its threads load: the chunks at once, and Node's own modules at the exit. */
-import { mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { sourcesOf } from "../../cli/bundle/source-lines.ts";
+import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 export interface LoadedCode {
-  readonly codeKiB: number;
   /** Paths relative to the project. */
   readonly sources: readonly string[];
   /** The chunks that were not in the code cache. */
@@ -32,6 +29,11 @@ export function recordLoadedCode(parent: string): {
          if (options?.filename) note((this.cachedDataRejected === false ? "cached " : "compiled ") + options.filename);
        }
      };
+     const load = require.extensions[".js"];
+     require.extensions[".js"] = (module, file) => {
+       if (require("node:fs").existsSync(file + ".map")) note("required " + file);
+       load(module, file);
+     };
      process.on("exit", () => note(process.moduleLoadList.join("\\n")));`,
   );
   const noted = (kind: string) => [
@@ -40,13 +42,17 @@ export function recordLoadedCode(parent: string): {
   return {
     env: { NODE_OPTIONS: `--require ${recorder}` },
     read() {
-      const chunks = noted("cached|compiled").map((url) => fileURLToPath(url));
+      const chunks = noted("cached|compiled|required");
       return {
-        codeKiB: chunks.reduce((sum, path) => sum + statSync(path).size, 0) / 2 ** 10,
-        sources: chunks.flatMap((path) => sourcesOf(dirname(path), basename(path))),
+        sources: chunks.flatMap((path) => sourcesOf(`${path}.map`)),
         compiled: noted("compiled"),
         builtins: noted("NativeModule"),
       };
     },
   };
+}
+
+/** A chunk that only passes on the exports of others has no map. */
+function sourcesOf(map: string): readonly string[] {
+  return existsSync(map) ? JSON.parse(readFileSync(map, "utf8")).sources : [];
 }

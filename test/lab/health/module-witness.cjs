@@ -1,6 +1,6 @@
 /**
- * Loaded with `--require` into each thread of a Heddle process under test. The bundle's loader creates one `vm.Script` for each
- * chunk that it loads, so a second one of the same file is a second instance of its modules. This file is no TypeScript,
+ * Loaded with `--require` into each thread of a Heddle process under test. It reports a file that Node or the bundle's loader
+ * evaluates a second time, which makes a second instance of its modules. This file is no TypeScript,
  * because Node's stripping of types would add to the time and the memory that tests measure.
  */
 const { writeSync } = require("node:fs");
@@ -16,9 +16,18 @@ vm.Script = class extends vm.Script {
    */
   constructor(source, options) {
     super(source, options);
-    const filename = options?.filename;
-    if (!filename?.startsWith("file:")) return;
-    if (loaded.has(filename)) writeSync(2, `module loaded twice: ${filename}\n`);
-    loaded.add(filename);
+    if (options?.filename?.endsWith(".cjs")) note(options.filename);
   }
 };
+
+const load = require.extensions[".js"];
+require.extensions[".js"] = (module, file) => {
+  note(file);
+  load(module, file);
+};
+
+/** @param {string} file */
+function note(file) {
+  if (loaded.has(file)) writeSync(2, `module loaded twice: ${file}\n`);
+  loaded.add(file);
+}

@@ -43,6 +43,12 @@ const entries = {
 const copied = {
   "author.txt": "render/author.ts",
   "flow-cache.o": "overlay/fast-path/flow-cache.o",
+  ...Object.fromEntries(
+    ["shim.x64", "shim.arm64", "link-socket.x64", "link-socket.arm64"].map((name) => [
+      name,
+      `plugins/cni/shim/built/${name}`,
+    ]),
+  ),
 };
 /** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
 const besides = [

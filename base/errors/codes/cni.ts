@@ -44,11 +44,6 @@ export const cniCodes = [
    */
   "CNI_RESULT_MISMATCH",
   /**
-   * The program of the CNI plugin binary is inconsistent. This is a defect of Heddle.
-   * Fix: Report it with the message.
-   */
-  "CNI_SHIM_INVALID",
-  /**
    * The CNI plugin binary cannot be built for this machine or this socket path.
    * Fix: Use an x64 or arm64 machine, and a `--run-dir` that gives the socket an absolute path of at most 107
    * bytes.

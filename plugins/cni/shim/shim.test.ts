@@ -3,13 +3,16 @@
  * architecture under qemu.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { once } from "node:events";
+import { chmodSync, lstatSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerOpts, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { requestBytesMax } from "../request.ts";
-import { buildShim } from "./shim.ts";
+import { buildShim, socketOfShim } from "./shim.ts";
+import { staticProgram } from "./static-program.ts";
 
 /** qemu emulates the other processor; the package is qemu-user-static. */
 const emulators = { x64: "qemu-x86_64-static", arm64: "qemu-aarch64-static" };
@@ -181,6 +184,35 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
     expect(JSON.parse(result.stdout)).toMatchObject({ code: 6 });
   });
 
+  test("passes on a call just below the size limit", async () => {
+    await answerWith((request, socket) => socket.end(`\0${request.length}`));
+    expect(await run({}, Buffer.alloc(requestBytesMax - 2))).toEqual({
+      status: 0,
+      stdout: `${requestBytesMax - 1}`,
+    });
+  });
+
+  test("sends its arguments instead, for netavark", async () => {
+    const protocol = { words: "arguments", prefix: "", versionCall: "info", statusCall: "status" } as const;
+    writeFileSync(binary, buildShim({ socketPath, arch, protocol }));
+    await answerWith((request, socket) => socket.end(Buffer.concat([Buffer.from([0]), request])));
+    expect((await run({ CNI_COMMAND: "ADD" }, "{}")).stdout).toBe("ignored\0arguments\0\0{}");
+  });
+
+  test("names its socket for the commands that read an installed binary", () => {
+    expect(socketOfShim(readFileSync(binary))).toBe(socketPath);
+  });
+
+  test("the program of Swarm's plugin creates its link, and ends at SIGTERM", async () => {
+    const link = join(directory, "link");
+    writeFileSync(binary, staticProgram("link-socket", Buffer.from(`../target\0${link}\0`), arch));
+    const child = start({});
+    await vi.waitUntil(() => lstatSync(link, { throwIfNoEntry: false }), { timeout: 20_000 });
+    expect(readlinkSync(link)).toBe("../target");
+    child.kill("SIGTERM");
+    expect(await once(child, "exit")).toEqual([0, null]);
+  });
+
   test("refuses an environment above the size limit", async () => {
     const many = Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`CNI_${i}`, "x".repeat(120_000)]));
     const result = await run(many, "{}");
@@ -243,7 +275,7 @@ function stateOf({ pid }: ChildProcessWithoutNullStreams): string | undefined {
   return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.[0];
 }
 
-test("an architecture without encodings is refused by name", () => {
+test("another architecture is refused by name", () => {
   expect(() => buildShim({ socketPath: "/run/x", arch: "riscv64" })).toThrow(/riscv64: only x64 and arm64/);
 });
 
@@ -259,4 +291,15 @@ test.each(["relative.sock", `/${"x".repeat(107)}`, "/run/a\0b"])(
 test("the binary is smaller than 4 KiB", () => {
   for (const arch of ["x64", "arm64"])
     expect(buildShim({ socketPath: "/run/heddle/cni.sock", arch }).length).toBeLessThan(4096);
+});
+
+test("the committed programs were compiled from today's sources", () => {
+  const read = (path: string) => readFileSync(join(import.meta.dirname, path), "latin1");
+  const sources = ["generate", "layout.ld", "link-socket.c", "linux.h", "shim.c"].map(read).join("");
+  const origins = readdirSync(join(import.meta.dirname, "built")).map(
+    (name) => /source (\w{64})/.exec(read(`built/${name}`))?.[1],
+  );
+  expect(origins, "run `npm run generate`").toEqual(
+    Array(4).fill(hash("sha256", Buffer.from(sources, "latin1"))),
+  );
 });

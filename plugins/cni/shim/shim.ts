@@ -1,27 +1,44 @@
 /**
- * Builds the plugin binary for this machine's architecture. docs/internals/decisions/runtimes.md#cni-shim explains why it is
- * generated machine code instead of a script or a Node program.
+ * Builds the plugin binary from shim.c and the settings of an installation. docs/internals/decisions/runtimes.md#cni-shim explains
+ * why it is no script and no Node program.
  */
 import { FabricError } from "../../../base/errors/index.ts";
+import { endpointLimits } from "../../endpoint/options.ts";
 import { type CniErrorNumber, cniErrorNumbers, errorAnswer, successAnswer } from "../answer.ts";
 import { requestBytesMax } from "../request.ts";
 import { newestCniVersion, versionResult } from "../version.ts";
-import { arm64 } from "./arm64.ts";
-import { assemble } from "./elf.ts";
-import type { Architecture } from "./instruction.ts";
-import {
-  answerTimeoutSeconds,
-  type CannedAnswers,
-  type Protocol,
-  shimProgram,
-  shimSignature,
-} from "./program.ts";
-import { x86_64 } from "./x86-64.ts";
+import { staticProgram } from "./static-program.ts";
 
-const architectures: ReadonlyMap<string, Architecture> = new Map([
-  ["x64", x86_64],
-  ["arm64", arm64],
-]);
+/** Time limit of each single wait for the agent; longer than the agent's own deadline. */
+const answerTimeoutSeconds = endpointLimits.deadlineMs / 1000 + 5;
+/** The same for a request for versions or the status, which must not hold up a runtime while the agent hangs. */
+const statusTimeoutSeconds = endpointLimits.statusDeadlineMs / 1000 + 5;
+
+/** Identifies an installed binary of any version as Heddle's. */
+const shimSignature = "heddle CNI plugin binary";
+
+/** The words of a call, and how to recognize a request for versions and one for the status. */
+interface Protocol {
+  readonly words: "environment" | "arguments";
+  /** Words without this prefix are omitted. */
+  readonly prefix: string;
+  readonly versionCall: string;
+  readonly statusCall: string;
+}
+
+/** The shim's replies when there is none from the agent, in the order of shim.c. */
+const answerNames = [
+  "version",
+  "status",
+  "noAgent",
+  "noPermission",
+  "noAnswer",
+  "tooLarge",
+  "brokenInput",
+] as const;
+type CannedAnswers = Readonly<
+  Record<(typeof answerNames)[number], { readonly status: number; readonly stdout: string }>
+>;
 
 /** `sun_path` of unix(7) has 108 bytes, including the terminating NUL. */
 const socketPathBytesMax = 107;
@@ -57,20 +74,9 @@ export function socketOfShim(content: Uint8Array): string | undefined {
   return start < 0 ? undefined : bytes.toString("utf8", start + 2, end + ".sock".length);
 }
 
-/** @throws CNI_SHIM_UNSUPPORTED */
-export function architectureOf(arch: string): Architecture {
-  const architecture = architectures.get(arch);
-  if (architecture) return architecture;
-  throw new FabricError(
-    "CNI_SHIM_UNSUPPORTED",
-    `build the CNI plugin binary for ${arch}: only ${[...architectures.keys()].join(" and ")} are supported`,
-  );
-}
-
 /** @throws CNI_SHIM_UNSUPPORTED for another architecture or an invalid socket path */
 export function buildShim(options: ShimOptions): Uint8Array {
-  const { socketPath, arch = process.arch, protocol = cni, canned = cannedAnswers(socketPath) } = options;
-  const architecture = architectureOf(arch);
+  const { socketPath, arch, protocol = cni, canned = cannedAnswers(socketPath) } = options;
   const bytes = Buffer.byteLength(socketPath);
   if (!socketPath.startsWith("/") || socketPath.includes("\0") || bytes > socketPathBytesMax) {
     throw new FabricError(
@@ -78,7 +84,22 @@ export function buildShim(options: ShimOptions): Uint8Array {
       `build the CNI plugin binary for socket ${JSON.stringify(socketPath)}: use an absolute path of at most ${socketPathBytesMax} bytes`,
     );
   }
-  return assemble(shimProgram(socketPath, protocol, canned), architecture);
+  const numbers = [answerTimeoutSeconds, statusTimeoutSeconds, Number(protocol.words === "arguments")];
+  const answers = answerNames.map((name) => `${canned[name].status}${canned[name].stdout}`);
+  const texts = [
+    "\x01",
+    socketPath,
+    protocol.prefix,
+    protocol.versionCall,
+    protocol.statusCall,
+    ...answers,
+    shimSignature,
+  ];
+  const settings = [
+    Buffer.from(BigInt64Array.from(numbers, BigInt).buffer),
+    Buffer.from(`${texts.join("\0")}\0`),
+  ];
+  return staticProgram("shim", Buffer.concat(settings), arch);
 }
 
 function cannedAnswers(socketPath: string): CannedAnswers {

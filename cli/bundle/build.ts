@@ -139,6 +139,9 @@ async function write(root: string, directory: string): Promise<void> {
       dir: root,
       format: "cjs",
       strict: true,
+      // A chunk that launch.ts runs cannot call `import()`, so the first file of each thread does that for all.
+      dynamicImportInCjs: false,
+      intro: ({ isEntry }) => (isEntry ? "globalThis.$import ??= (url) => import(url);" : ""),
       entryFileNames: "[name].cjs",
       chunkFileNames: "[name]-[hash].cjs",
       // V8 keeps the text of every loaded file, with two bytes per character unless it is ASCII. Names stay, for stack traces
@@ -170,7 +173,10 @@ async function write(root: string, directory: string): Promise<void> {
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));
 }
 
-/** Reads the sources with `read`, which takes a path relative to the project. Every thread has its own `Error`, so each gets stacks.ts. */
+/**
+ * Reads the sources with `read`, which takes a path relative to the project. Each thread gets stacks.ts, and imports of a computed
+ * path go to `$import`.
+ */
 function ownSources(root: string, read: (path: string) => Buffer): Plugin {
   const stacks = `import ${JSON.stringify(join(root, "cli/bundle/stacks.ts"))};`;
   return {
@@ -178,7 +184,10 @@ function ownSources(root: string, read: (path: string) => Buffer): Plugin {
     load(file) {
       const path = relative(root, file);
       if (!file.startsWith(root) || path.includes("node_modules/")) return undefined;
-      return `${Object.values(threads).includes(path) ? stacks : ""}${read(path).toString()}`;
+      const text = read(path)
+        .toString()
+        .replace(/\bawait import\((?!\s*")/g, () => "await $import(");
+      return Object.values(threads).includes(path) ? stacks + text : text;
     },
   };
 }

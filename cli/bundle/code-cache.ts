@@ -22,7 +22,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { Script, constants as vm } from "node:vm";
+import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
 import { makeDirectory } from "../../base/files/index.ts";
 
@@ -119,7 +119,6 @@ function newScript(source: string, filename: string, cached: { cachedData?: Buff
   return new Script(source, {
     filename,
     lineOffset: -1,
-    importModuleDynamically: vm.USE_MAIN_CONTEXT_DEFAULT_LOADER,
     ...cached,
   });
 }

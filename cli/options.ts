@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { type Cidr, type IpRange, isIp, parseCidr, parseIpRange } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
+import { parseQuantity } from "../base/text/index.ts";
 import type { LogFormat, LogLevel, ServerOptions } from "../daemon/index.ts";
-import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/index.ts";
+import { assertMeta, defaultAgentLimits } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import type { LimitSettings } from "./config/limit-settings.ts";
 import { keyValues } from "./key-values.ts";
@@ -251,7 +252,8 @@ export function share(option: string, text: string): number {
 
 /** Parses a duration such as 90s, 1h30m or 14d. Returns milliseconds. @throws CLI_USAGE */
 export function duration(option: string, text: string): number {
-  const ms = parseGoDuration(text.replace(/^(\d{1,5})d/, (_, days: string) => `${Number(days) * 24}h`));
+  // `6M` may mean months.
+  const ms = text.includes("M") ? undefined : parseQuantity(text, "duration");
   if (ms !== undefined && ms > 0) return ms;
   throw new FabricError(
     "CLI_USAGE",

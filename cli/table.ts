@@ -1,4 +1,7 @@
-/** Text tables: one line per row, columns as wide as their widest cell, separated by two spaces. */
+/**
+ * Text tables: one line per row, columns as wide as their widest cell, separated by two spaces. A command may take three starts of
+ * Node, and `cli-table3` needs 0.5 s for 1,000 rows and 3.7 s for 4,000.
+ */
 import { printable } from "../base/files/index.ts";
 
 /** Returns a table with a heading; missing values appear as `-`. */

@@ -26,12 +26,17 @@ test("readText() returns the text of a file in any supported encoding", () => {
     Buffer.from(text),
     Buffer.from(`\uFEFF${text}`),
     Buffer.from(`\uFEFF${text}`, "utf16le"),
-    Buffer.from(text, "utf16le"),
     bigEndian(`\uFEFF${text}`),
-    bigEndian(text),
   ];
   expect(saved.map((bytes) => readText("", file(bytes)))).toEqual(saved.map(() => text));
   expect(readText("", file(""))).toBe("");
+});
+
+test("readers refuse UTF-16 without a byte-order mark by its cause", () => {
+  for (const bytes of [Buffer.from("zone: a\n", "utf16le"), bigEndian("zone: a\n")]) {
+    expect(() => readText("", file(bytes))).toThrow(failing(/without a byte-order mark; save it as UTF-8/));
+    expect(() => readPem("", file(bytes), "key")).toThrow(failing(/without a byte-order mark/));
+  }
 });
 
 test("readValue() returns one value without the white space and marks that editors add", () => {
@@ -44,7 +49,7 @@ test("readValue() returns one value without the white space and marks that edito
 test("readPem() rejects a file without the expected PEM block and says what the file contains", () => {
   const pem = "Bag Attributes: M\xfcller\n-----BEGIN CERTIFICATE-----\n";
   expect(readPem("--ca", file(Buffer.from(pem, "latin1")), "certificate")).toContain("BEGIN CERTIFICATE");
-  expect(readPem("--ca", file(Buffer.from(pem, "utf16le")), "certificate")).toBe(pem);
+  expect(readPem("--ca", file(Buffer.from(`\uFEFF${pem}`, "utf16le")), "certificate")).toBe(pem);
   expect(() => readPem("--ca", file(""), "certificate")).toThrow(
     failing(/holds no certificate; name a file/),
   );

@@ -1,12 +1,11 @@
 /**
  * Reads text that people save and export. Such text may have a byte-order mark, CR LF line endings or UTF-16 encoding
- * (some Windows programs), or be empty. Every option, variable and request that contains or names a text is read
+ * (some Windows programs, which then write the mark), or be empty. Every option, variable and request that contains or names a text is read
  * here, so that each file has the same meaning everywhere and is rejected for the same reasons.
  *
  * Source: RFC 3629 section 6, RFC 2781 section 3.2 (byte-order marks); RFC 7468 (PEM).
  */
 import { closeSync, openSync, readSync } from "node:fs";
-import { TextDecoder } from "node:util";
 import { FabricError } from "../errors/index.ts";
 import { readAtMost } from "../text/index.ts";
 import { systemReason } from "./system-reason.ts";
@@ -18,25 +17,13 @@ export const textBytesMax = 4 * 1024 * 1024;
 export const importBytesMax = 256 * 1024 * 1024;
 
 const partBytes = 64 * 1024;
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-const utf8Lenient = new TextDecoder("utf-8");
-const utf16 = {
-  le: new TextDecoder("utf-16le", { fatal: true }),
-  be: new TextDecoder("utf-16be", { fatal: true }),
-};
+/** Encodings by the first two bytes of a text. */
+const markedEncodings: Readonly<Record<string, string>> = { "255,254": "utf-16le", "254,255": "utf-16be" };
 const byteOrderMark = "\uFEFF";
 
-/** Decodes bytes to text without the byte-order mark. @throws TypeError if they are neither UTF-8 nor UTF-16 */
-export function decodeText(bytes: Uint8Array): string {
-  return (utf16Of(bytes) ?? utf8).decode(bytes);
-}
-
-/** Detects UTF-16 by its mark, or by the zero byte of the first character, which is ASCII in every text read here. */
-function utf16Of([first, second]: Uint8Array): TextDecoder | undefined {
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return utf16.le;
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== undefined && second !== 0))
-    return utf16.be;
-  return undefined;
+/** Decodes UTF-8, or UTF-16 with a byte-order mark, and removes the mark. @throws TypeError for other bytes, if `fatal` */
+export function decodeText(bytes: Uint8Array, { fatal = true } = {}): string {
+  return new TextDecoder(markedEncodings[bytes.subarray(0, 2).join()] ?? "utf-8", { fatal }).decode(bytes);
 }
 
 /** Removes the byte-order mark, which also occurs in strings such as variables and JSON fields. */
@@ -92,12 +79,15 @@ export function readText(what: string, path: string): string {
 }
 
 /** Decodes the bytes that were read from `path`. @throws FILES_READ_FAILED */
-export function decodeFile(what: string, path: string, bytes: Uint8Array): string {
+export function decodeFile(what: string, path: string, bytes: Uint8Array, { fatal = true } = {}): string {
+  let text: string;
   try {
-    return decodeText(bytes);
+    text = decodeText(bytes, { fatal });
   } catch (cause) {
     throw unreadable(what, path, "it is neither UTF-8 nor UTF-16 text; save it as UTF-8", "", cause);
   }
+  if ((text[0] === "\0") === (text[1] === "\0")) return text;
+  throw unreadable(what, path, "it seems to be UTF-16 without a byte-order mark; save it as UTF-8");
 }
 
 /** Returns one value, such as a token or a password. @throws FILES_READ_FAILED */
@@ -123,15 +113,21 @@ const pemLabels = {
 /** Reads certificates or a key. @throws FILES_READ_FAILED if the file has none */
 export function readPem(what: string, path: string, kind: keyof typeof pemLabels): string {
   const bytes = readBytes(what, path);
-  // Text around the PEM blocks is a comment and may have any encoding.
-  const text = (utf16Of(bytes) ?? utf8Lenient).decode(bytes);
-  if (pemLabels[kind].test(text)) return text;
   // A DER sequence, the format that Windows exports.
-  const advice =
-    bytes[0] === 0x30
-      ? "it is in DER; convert it to PEM, for example with openssl"
-      : `name a file with ${kind === "key" ? "a key" : "certificates"} in PEM`;
-  throw unreadable(what, path, `it holds no ${kind}; ${advice}`);
+  if (bytes[0] === 0x30 && !bytes.includes("-----BEGIN"))
+    throw unreadable(
+      what,
+      path,
+      `it holds no ${kind}; it is in DER; convert it to PEM, for example with openssl`,
+    );
+  // Text around the PEM blocks is a comment and may have any encoding.
+  const text = decodeFile(what, path, bytes, { fatal: false });
+  if (pemLabels[kind].test(text)) return text;
+  throw unreadable(
+    what,
+    path,
+    `it holds no ${kind}; name a file with ${kind === "key" ? "a key" : "certificates"} in PEM`,
+  );
 }
 
 function unreadable(what: string, path: string, why: string, code = "", cause?: unknown): FabricError {

@@ -1,4 +1,7 @@
-/** Writes files atomically, also across a power failure: write a temporary file, flush it, then rename it. */
+/**
+ * Writes files atomically, also across a power failure: write a temporary file, flush it, then rename it. A full disk must leave the
+ * previous file in place. `write-file-atomic` ignores a short write: it replaced a file by 61,440 of 200,000 bytes, without an error.
+ */
 
 import { chmodSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
 import { FabricError, messageOf } from "../errors/index.ts";

@@ -1,4 +1,7 @@
-/** Measures how far a mistyped word is from a known one. Cost: the product of both lengths. */
+/**
+ * Measures how far a mistyped word is from a known one. Cost: the product of both lengths. Short keys allow one mistake, and a swap
+ * must count as one; `fastest-levenshtein` counts two, so it would not suggest `zone` for `zoen`.
+ */
 
 /** Returns the number of letters to add, delete, replace or swap with their neighbour (optimal string alignment). */
 export function editDistance(a: string, b: string): number {

@@ -150,8 +150,7 @@ function settingsOf({ label, removeLabel = [], endpoint, expires }: SettingOptio
 /** The server checks a date. */
 function endsAt(text: string): string {
   if (/^\d{4}-/.test(text)) return text;
-  const [, days] = /^(\d+)d$/.exec(text) ?? [];
-  const ms = duration("--expires", days === undefined ? text : `${24 * Number(days)}h`);
+  const ms = duration("--expires", text);
   if (ms > expiryMaxMs)
     throw usage(`read --expires ${text}: that is more than 100 years; omit it, or give \`never\``);
   return new Date(Date.now() + ms).toISOString();

@@ -50,6 +50,7 @@ test.each([
   ["sessions: 5", "sessions is a limit; indent it"],
   ["limits: 5", "expected indented lines"],
   ["limits:\n  sessions: 1.5", "expected a count from 1 to 200000"],
+  ["limits:\n  http-idle-timeout: 1d", "expected a duration from 1s to 1h"],
   ["limits:\n  http-idle-timeout: 5000", "expected a duration from 1s to 1h"],
   ["limits:\n  txn-size: 2MiB\n  http-body-size: 1MiB", "line 3: limits.http-body-size is less than"],
 ])("refuses %j", (text, message) => {

@@ -7,7 +7,7 @@ import { createSecureServer, createServer, type ServerHttp2Stream } from "node:h
 import { createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createServer as createTlsServer, type TLSSocket } from "node:tls";
+import { createServer as createTlsServer, setDefaultCACertificates, type TLSSocket } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
@@ -169,7 +169,7 @@ describe("gRPC", () => {
   test("verifies the certificate for the server name, and ignores a proxy in the environment", async () => {
     vi.stubEnv("grpc_proxy", `http://127.0.0.1:${await silent()}`);
     vi.stubEnv("no_grpc_proxy", "other.test");
-    vi.stubEnv("SSL_CERT_FILE", join(directory, "cert"));
+    setDefaultCACertificates([tls.cert]);
     const credentials = ServerCredentials.createSsl(null, [{ private_key: tls.key, cert_chain: tls.cert }]);
     const check = { kind: "grpc", port: await health(credentials), service: "", tls: true };
     expect((await run({ ...check, tlsServerName: "web.test" })).status).toBe("passing");

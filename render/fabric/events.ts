@@ -1,5 +1,5 @@
-/** Parses Server-Sent Events, the format of `/v1/heddle/watch/…` (https://html.spec.whatwg.org/multipage/server-sent-events.html). */
-import { StringDecoder } from "node:string_decoder";
+/** Reads the Server-Sent Events of `/v1/heddle/watch/…`. */
+import { createParser } from "eventsource-parser";
 
 export interface StreamEvent {
   readonly event: string;
@@ -8,24 +8,13 @@ export interface StreamEvent {
 
 /** Returns the events of each part that arrives; none for heartbeats. */
 export async function* readEvents(parts: AsyncIterable<Uint8Array>): AsyncGenerator<readonly StreamEvent[]> {
-  const decoder = new StringDecoder("utf8");
-  let text = "";
+  const decoder = new TextDecoder();
+  const events: StreamEvent[] = [];
+  const parser = createParser({
+    onEvent: ({ event = "message", data }) => events.push({ event, data: JSON.parse(data) }),
+  });
   for await (const part of parts) {
-    text += decoder.write(Buffer.from(part));
-    const end = text.lastIndexOf("\n\n");
-    if (end < 0) continue;
-    const events = text.slice(0, end).split("\n\n").flatMap(parseBlock);
-    text = text.slice(end + 2);
-    if (events.length > 0) yield events;
+    parser.feed(decoder.decode(part, { stream: true }));
+    if (events.length > 0) yield events.splice(0);
   }
-}
-
-function parseBlock(block: string): readonly StreamEvent[] {
-  let event = "message";
-  let data = "";
-  for (const line of block.split("\n")) {
-    if (line.startsWith("event: ")) event = line.slice("event: ".length);
-    else if (line.startsWith("data: ")) data += line.slice("data: ".length);
-  }
-  return data === "" ? [] : [{ event, data: JSON.parse(data) }];
 }

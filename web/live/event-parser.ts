@@ -1,4 +1,7 @@
-/** Reads the Server-Sent Events of `api/ui/page-stream.ts`. `EventSource` is of no use, because it cannot send a token. */
+/**
+ * Reads the Server-Sent Events of `api/ui/page-stream.ts`. `EventSource` cannot send a token. `eventsource-parser` drops the field
+ * `source` and the events without data, which carry a feed's position; restoring both takes more than these 20 lines.
+ */
 
 export interface StreamEvent {
   /** Position of its route in the request; absent for the stream's own heartbeat. */

@@ -3,13 +3,10 @@
  * each; the other fields apply to all of them. A container with its own HEALTHCHECK automatically gets a check
  * of kind `docker`, unless `check.docker=false`.
  */
+
 import { FabricError } from "../../../base/errors/index.ts";
-import {
-  type CheckDefinition,
-  type CheckProbe,
-  type CheckStatus,
-  parseGoDuration,
-} from "../../../registry/index.ts";
+import { parseQuantity } from "../../../base/text/index.ts";
+import type { CheckDefinition, CheckProbe, CheckStatus } from "../../../registry/index.ts";
 import type { Fields } from "./fields.ts";
 
 export interface CheckTarget {
@@ -155,7 +152,7 @@ function tcpTarget(where: string, { address, port }: CheckTarget): { host: strin
 function duration(fields: Fields, field: string): number | undefined {
   const value = fields.get(field);
   if (value === undefined || value === "") return undefined;
-  const ms = parseGoDuration(value);
+  const ms = parseQuantity(value, "duration");
   if (ms === undefined || ms <= 0) throw invalid(field, value, "expected a duration such as 10s or 1m30s");
   return ms;
 }

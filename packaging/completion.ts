@@ -2,6 +2,9 @@
  * Completion for bash, zsh and fish, generated from the command definitions. Each script finds the command
  * named by the words before the cursor, then offers its subcommands, its options, or the choices of the
  * preceding option. Otherwise it offers file names.
+ *
+ * `@bomb.sh/tab` turns file names off for every argument and option, as in `heddle policy apply FILE`. It also adds a command to
+ * the program, and runs that at each Tab, which takes nearly three starts of Node. These scripts start no process.
  */
 import { type DescribedCommand, withSubcommands } from "./described-command.ts";
 

@@ -3,11 +3,10 @@
  * schema with a transformation, the document shows the format that is sent.
  */
 import * as z from "zod";
+import type { ZodOpenApiOperationObject, ZodOpenApiPathsObject, ZodOpenApiResponseObject } from "zod-openapi";
 import { json } from "../http/route.ts";
 import { type Answer, type Operation, operation } from "./operation.ts";
-import { errorShape, models } from "./shapes.ts";
-
-type Json = Readonly<Record<string, unknown>>;
+import { errorShape } from "./shapes.ts";
 
 /** Returns the operation that serves the document of all operations, including itself. */
 export function documentOperation(operations: readonly Operation[], version: string): Operation {
@@ -20,104 +19,65 @@ export function documentOperation(operations: readonly Operation[], version: str
     answers: {
       200: { description: "The OpenAPI 3.1 document.", schema: z.looseObject({ openapi: z.string() }) },
     },
-    handle: (call) => {
+    handle: async (call) => {
       document ??= openapiDocument([...operations, self], version);
-      return json(call, document);
+      return json(call, await document);
     },
   });
-  let document: Json | undefined;
+  let document: Promise<unknown> | undefined;
   return self;
 }
 
-function openapiDocument(operations: readonly Operation[], version: string): Json {
-  const schemas: Record<string, Json> = {};
-  const paths: Record<string, Record<string, Json>> = {};
-  for (const one of operations) {
-    paths[one.path] ??= {};
-    const methods = paths[one.path];
-    if (methods) methods[one.method.toLowerCase()] = describe(one, schemas);
-  }
-  return {
-    openapi: "3.1.0",
-    info: {
-      title: "Heddle",
-      version,
-      description:
-        "Heddle's own API. Consul's API on the same port is described in docs/reference/compatibility.md.",
-      license: { name: "Apache-2.0", identifier: "Apache-2.0" },
-    },
-    paths,
-    components: { schemas: Object.fromEntries(Object.entries(schemas).sort()) },
+async function openapiDocument(operations: readonly Operation[], version: string): Promise<unknown> {
+  const { createDocument } = await import("zod-openapi");
+  const paths: ZodOpenApiPathsObject = {};
+  for (const one of operations)
+    paths[one.path] = { ...paths[one.path], [one.method.toLowerCase()]: describe(one) };
+  const info = {
+    title: "Heddle",
+    version,
+    description:
+      "Heddle's own API. Consul's API on the same port is described in docs/reference/compatibility.md.",
+    license: { name: "Apache-2.0", identifier: "Apache-2.0" },
   };
+  // OpenAPI can describe the items of a stream only from 3.2 on.
+  const text = JSON.stringify(createDocument({ openapi: "3.1.0", info, paths }));
+  return JSON.parse(text.replaceAll('"itemSchema":', '"x-event-data":'));
 }
 
-function describe(one: Operation, schemas: Record<string, Json>): Json {
-  const { id, summary, path, argument, query, body, answers } = one;
+function describe({
+  id,
+  summary,
+  path,
+  argument,
+  query,
+  body,
+  answers,
+}: Operation): ZodOpenApiOperationObject {
   const [, name] = /\{(\w+)\}$/.exec(path) ?? [];
-  const parameters = [
-    ...(name === undefined
-      ? []
-      : [
-          {
-            name,
-            in: "path",
-            required: true,
-            description: `${argument?.description} Slashes need no encoding.`,
-            schema: { type: "string", ...(argument?.mayBeEmpty ? {} : { minLength: 1 }) },
-          },
-        ]),
-    ...Object.entries(query.shape).map(([parameter, field]) => {
-      const { description, ...schema } = schemaOf(field, "input", schemas);
-      const required = !(field instanceof z.ZodOptional || field instanceof z.ZodExactOptional);
-      return {
-        name: parameter,
-        in: "query",
-        required,
-        ...(description !== undefined && { description }),
-        schema,
-      };
-    }),
-  ];
-  const failure = { description: "The error.", schema: errorShape };
+  const rest = z.string().describe(`${argument?.description} Slashes need no encoding.`);
+  const content =
+    body === "bytes" ? { "application/octet-stream": {} } : body && { "application/json": { schema: body } };
+  const all = { ...answers, default: { description: "The error.", schema: errorShape } };
   return {
     operationId: id,
     summary,
-    ...(parameters.length > 0 && { parameters }),
-    ...(body !== undefined && { requestBody: { required: true, content: bodyOf(body, schemas) } }),
-    responses: {
-      ...Object.fromEntries(
-        Object.entries(answers).map(([status, answer]) => [status, answerOf(answer, schemas)]),
-      ),
-      default: answerOf(failure, schemas),
+    requestParams: {
+      ...(name && { path: z.object({ [name]: argument?.mayBeEmpty ? rest : rest.min(1) }) }),
+      query,
     },
+    ...(content && { requestBody: { required: true, content } }),
+    responses: Object.fromEntries(
+      Object.entries(all).map(([status, answer]) => [status, responseOf(answer)]),
+    ),
   };
 }
 
-function bodyOf(body: NonNullable<Operation["body"]>, schemas: Record<string, Json>): Json {
-  if (body === "bytes") return { "application/octet-stream": {} };
-  return { "application/json": { schema: schemaOf(body, "input", schemas) } };
-}
-
-function answerOf({ description, schema, mediaType, events }: Answer, schemas: Record<string, Json>): Json {
-  if (schema)
-    return { description, content: { "application/json": { schema: schemaOf(schema, "output", schemas) } } };
+function responseOf({ description, schema, mediaType, events }: Answer): ZodOpenApiResponseObject {
+  if (schema) return { description, content: { "application/json": { schema } } };
   if (mediaType === undefined) return { description };
-  // OpenAPI can describe the items of a stream only from 3.2 on.
-  const item = events && { "x-event-data": schemaOf(events, "output", schemas) };
-  return { description, content: { [mediaType]: { schema: { type: "string" }, ...item } } };
-}
-
-/** Named schemas become components of the document. */
-function schemaOf(schema: z.core.$ZodType, io: "input" | "output", schemas: Record<string, Json>): Json {
-  const { $schema: _, $defs = {}, ...rest } = z.toJSONSchema(schema, { io, metadata: models });
-  for (const [id, { id: __, ...definition }] of Object.entries($defs))
-    schemas[id] = pointed(definition as Json);
-  const { id, ...own } = rest as Json;
-  if (typeof id !== "string") return pointed(own);
-  schemas[id] = pointed(own);
-  return { $ref: `#/components/schemas/${id}` };
-}
-
-function pointed(schema: Json): Json {
-  return JSON.parse(JSON.stringify(schema).replaceAll('"#/$defs/', '"#/components/schemas/')) as Json;
+  return {
+    description,
+    content: { [mediaType]: { schema: { type: "string" }, ...(events && { itemSchema: events }) } },
+  };
 }

@@ -9,8 +9,8 @@ import {
   worstStatus,
 } from "../../registry/index.ts";
 
-/** Schemas that appear by name in the document. */
-export const models = z.registry<{ id: string; description?: string }>();
+/** A schema with an `id` in this registry appears by name in the OpenAPI document. */
+export const models = z.globalRegistry;
 
 const revision = z.int().min(0);
 const texts = z.record(z.string(), z.string());

@@ -11,8 +11,10 @@ Error.prepareStackTrace = (error, frames) =>
   [Error.prototype.toString.call(error), ...frames.map((frame) => `    at ${inSources(frame)}`)].join("\n");
 
 function inSources(frame: NodeJS.CallSite): string {
-  const [text, chunk] = [String(frame), frame.getFileName()];
-  const [line, column] = [frame.getLineNumber() ?? 1, frame.getColumnNumber() ?? 1];
+  const text = String(frame);
+  const chunk = frame.getFileName();
+  const line = frame.getLineNumber() ?? 1;
+  const column = frame.getColumnNumber() ?? 1;
   if (!chunk?.startsWith(import.meta.dirname)) return text;
   try {
     const origin = new SourceMap(JSON.parse(readFileSync(`${chunk}.map`, "utf8"))).findOrigin(line, column);

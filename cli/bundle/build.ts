@@ -18,7 +18,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { join, relative } from "node:path";
+import { isAbsolute, join, relative } from "node:path";
 import { build, type Plugin } from "rolldown";
 import { commandInputsFolder, type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
 import { buildPage } from "./page.ts";
@@ -134,6 +134,8 @@ async function write(root: string, directory: string): Promise<void> {
     optimization: { inlineConst: false },
     plugins: [ownSources(root, read), leanPino, commandInputs],
     checks: { pluginTimings: false },
+    // The bundle would look for a missing package at run time.
+    onLog: (level, log, report) => report(log.code === "UNRESOLVED_IMPORT" ? "error" : level, log),
     write: false,
     output: {
       dir: root,
@@ -167,7 +169,7 @@ async function write(root: string, directory: string): Promise<void> {
   mkdirSync(join(directory, digest, "ui"), { recursive: true });
   for (const [name, content] of files) writeFileSync(join(directory, digest, name), content);
   writeFileSync(join(directory, "heddle.cjs"), `require("./${digest}/launch.cjs").launch();\n`);
-  const modules = output.flatMap((file) => (file.type === "chunk" ? file.moduleIds : []));
+  const modules = output.flatMap((file) => (file.type === "chunk" ? file.moduleIds.filter(isAbsolute) : []));
   const sources = [...modules.map((path) => relative(root, path)), ...page.sources];
   writeFileSync(join(directory, sourcesFile), JSON.stringify(sources));
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));

@@ -91,4 +91,5 @@ function copyPackages(root: string): void {
   const modules = realpathSync(join(projectRoot, "node_modules"));
   for (const name of new Set([...bundled, "esbuild", "@esbuild", "rolldown", "@rolldown", "@koromix"]))
     cpSync(join(modules, name), join(root, "opt/heddle/node_modules", name), { recursive: true });
+  for (const binding of globSync(`${modules}/@rolldown/binding-*-gnu/*.node`)) copyLibraries(root, binding);
 }

@@ -85,6 +85,7 @@ export default defineConfig({
     globalSetup: ["test/fresh-run.ts", "test/declared-programs.ts", "test/bundled.ts"],
     setupFiles: [
       "test/own-namespace.ts",
+      "test/declared-features.ts",
       "test/wait-timeout.ts",
       "test/property-seed.ts",
       "test/healthy-ending.ts",

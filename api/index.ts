@@ -76,6 +76,7 @@ export {
   fabricStatusPath,
   fabricStatusShape,
   type ProblemKind,
+  problemCode,
 } from "./heddle/fabric-status.ts";
 export {
   type Flow,

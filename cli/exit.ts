@@ -1,5 +1,5 @@
 /** Reports a failure: one sentence or JSON object on standard error, and an exit status for scripts. */
-import { type ErrorCode, FabricError, isFabricError } from "../base/errors/index.ts";
+import { FabricError, isFabricError, statusesOf } from "../base/errors/index.ts";
 import {
   exitNow,
   logsToJournal,
@@ -10,51 +10,8 @@ import {
   systemReason,
 } from "../base/files/index.ts";
 
-const usage: readonly ErrorCode[] = [
-  "CLI_USAGE",
-  "CLI_NOT_CONFIRMED",
-  "CONTROL_LINK_INVALID",
-  "FILES_READ_FAILED",
-  "DAEMON_OPTION_INVALID",
-  "DAEMON_INSECURE",
-  "DAEMON_TLS_FAILED",
-  "STORE_UNKNOWN_ENGINE",
-  "IPAM_LEASE_LENGTH_INVALID",
-  "IPAM_NETWORK_INVALID",
-  "PEER_INVALID",
-  "POLICY_INVALID",
-  "SET_INVALID",
-  "TENANT_INVALID",
-  "DNS_INVALID_OPTION",
-  "ADDR_INVALID_IP",
-  "ADDR_INVALID_CIDR",
-  "ADDR_INVALID_MAC",
-  "ADDR_INVALID_NAME",
-];
-const unreachable: readonly ErrorCode[] = ["API_UNREACHABLE", "CONTROL_UNAVAILABLE", "DNS_QUERY_FAILED"];
-const notFound: readonly ErrorCode[] = [
-  "CLI_NOT_FOUND",
-  "CONTROL_LINK_NOT_FOUND",
-  "DAEMON_SERVER_NOT_FOUND",
-  "DAEMON_TRACE_END",
-  "IPAM_NETWORK_NOT_FOUND",
-  "IPAM_NODE_NOT_FOUND",
-  "PEER_NOT_FOUND",
-  "POLICY_NOT_FOUND",
-  "REGISTRY_SNAPSHOT_NO_MATCH",
-  "SET_NOT_FOUND",
-  "TENANT_NOT_FOUND",
-  "TENANT_TOKEN_NOT_FOUND",
-];
-
-/** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found, 5 for a copied machine. */
 export function exitStatusOf(error: unknown): number {
-  if (!(error instanceof FabricError)) return 1;
-  // The units do not restart after this status.
-  if (error.code === "DAEMON_MACHINE_COPIED") return 5;
-  if (usage.includes(error.code)) return 2;
-  if (unreachable.includes(error.code)) return 3;
-  return notFound.includes(error.code) ? 4 : 1;
+  return isFabricError(error) ? statusesOf(error.code).exit : 1;
 }
 
 /** Time in which a process that has finished its work prints its result and ends by itself. */

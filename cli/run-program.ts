@@ -1,6 +1,7 @@
 /** Runs the command line. */
 import { CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
+import { declareFeatures } from "../features/declared.ts";
 import { serverSubcommands } from "./definitions/servers.ts";
 import { exitStatusOf, reportError } from "./exit.ts";
 import { processCommands, processDefinitions, programWith } from "./root-command.ts";
@@ -9,6 +10,7 @@ export { loadProcesses } from "./definitions/processes.ts";
 
 /** Runs the command line of this process and sets its exit status. */
 export async function runProgram(): Promise<void> {
+  declareFeatures();
   cleanVariables();
   // Without a listener, Node opens its debugger to every local user. Consul's users send this signal for telemetry.
   process.on("SIGUSR1", () => undefined);

@@ -38,7 +38,7 @@ describe("errors", () => {
   test("arrive unchanged", async () => {
     await fc.assert(
       fc.property(
-        fc.constantFrom(...errorCodes),
+        fc.constantFrom(...errorCodes()),
         fc.string({ unit: "grapheme", maxLength: 200 }),
         fc.dictionary(fc.string(), fc.jsonValue()),
         (code, message, details) => {

@@ -8,7 +8,7 @@ export default defineConfig({
     ...all.test,
     projects: unitProjects,
     globalSetup: [],
-    setupFiles: ["test/wait-timeout.ts", "test/property-seed.ts"],
+    setupFiles: ["test/declared-features.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
     // One more than the cores, because tests of protocols also wait for timers.
     maxWorkers: availableParallelism() + 1,
     testTimeout: 60_000,

@@ -24,7 +24,8 @@ interface RowWords {
   readonly details?: RowBase["details"];
 }
 
-export function statusRow(name: string, problems: readonly Problem[], words: RowWords = {}): ComponentStatus {
+export function statusRow(name: string, found: readonly Problem[], words: RowWords = {}): ComponentStatus {
+  const problems = found.map(withoutOwner);
   const { ok = "", lead, details } = words;
   const text = problems.length > 0 ? problems.map(describeProblem).join(". Also, ") : ok;
   const summary = [lead, text].filter(Boolean).join("; ");
@@ -42,7 +43,11 @@ export function problemRows(
 }
 
 export function failedRow(name: string, problem: Problem): ComponentStatus {
-  return { ...statusRow(name, [problem]), state: "failed", problems: [problem] };
+  return { ...statusRow(name, [problem]), state: "failed", problems: [withoutOwner(problem)] };
+}
+
+function withoutOwner({ tenant: _, entry: __, mentions: ___, ...shown }: Problem): Problem {
+  return shown;
 }
 
 export const unknownFix = "run `heddle status` and `heddle doctor` there";

@@ -1,5 +1,5 @@
 /**
- * Error codes of all modules in one closed union. Each module has one file in `codes/`.
+ * The codes of all errors in one closed union. A module has its codes in one file of `codes/`, and a feature in its `declared.ts`.
  *
  * The comment of a code states its cause and, after `Fix:`, what to do. `npm run docs` generates docs/reference/errors.md
  * from these comments, and the bundle leaves them out.
@@ -19,27 +19,20 @@ import { filesCodes } from "./codes/files.ts";
 import { healthCodes } from "./codes/health.ts";
 import { ipamCodes } from "./codes/ipam.ts";
 import { kernelCodes } from "./codes/kernel.ts";
-import { kubernetesCodes } from "./codes/kubernetes.ts";
-import { moveCodes } from "./codes/move.ts";
 import { overlayCodes } from "./codes/overlay.ts";
-import { peerCodes } from "./codes/peer.ts";
 import { policyCodes } from "./codes/policy.ts";
 import { registrarCodes } from "./codes/registrar.ts";
 import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
-import { routeCodes } from "./codes/route.ts";
-import { setCodes } from "./codes/set.ts";
 import { storeCodes } from "./codes/store.ts";
 import { tenantCodes } from "./codes/tenant.ts";
 
-export const errorCodes = [
+const ofModules = {
   ...addrCodes,
   ...apiCodes,
   ...bgpCodes,
-  ...routeCodes,
   ...cliCodes,
   ...cniCodes,
-  ...moveCodes,
   ...controlCodes,
   ...daemonCodes,
   ...dnsCodes,
@@ -50,21 +43,45 @@ export const errorCodes = [
   ...healthCodes,
   ...ipamCodes,
   ...kernelCodes,
-  ...kubernetesCodes,
   ...overlayCodes,
-  ...peerCodes,
   ...policyCodes,
   ...registrarCodes,
   ...registryCodes,
   ...renderCodes,
-  ...setCodes,
   ...storeCodes,
   ...tenantCodes,
-] as const;
+};
 
-export type ErrorCode = (typeof errorCodes)[number];
+interface ErrorDeclaration {
+  /** The default is 500, as in Consul. 429 and 503 tell the client to retry; 409 means that the current state prevents the request. */
+  readonly http?: number;
+  /** The default is 1. 2 is wrong usage, 3 that Heddle cannot be reached, 4 not found, and 5 a copied machine, whose units do not restart. */
+  readonly exit?: 2 | 3 | 4 | 5;
+}
+
+export type ErrorDeclarations = Readonly<Record<string, ErrorDeclaration>>;
+
+// biome-ignore lint/suspicious/noEmptyInterface: features/declared.ts adds the codes of the features as keys.
+export interface FeatureErrors {}
+
+export type ErrorCode = keyof typeof ofModules | keyof FeatureErrors;
+
+const declared = new Map<unknown, ErrorDeclaration>(Object.entries(ofModules));
+
+export function declareErrors(errors: ErrorDeclarations): void {
+  for (const [code, declaration] of Object.entries(errors)) declared.set(code, declaration);
+}
+
+export function errorCodes(): ErrorCode[] {
+  return [...declared.keys()] as ErrorCode[];
+}
 
 /** Returns false for codes that only a newer release has. */
 export function isErrorCode(value: unknown): value is ErrorCode {
-  return (errorCodes as readonly unknown[]).includes(value);
+  return declared.has(value);
+}
+
+/** Returns the status of an HTTP response, and the exit status of a command, that fail with this code. */
+export function statusesOf(code: ErrorCode): { readonly http: number; readonly exit: number } {
+  return { http: 500, exit: 1, ...declared.get(code) };
 }

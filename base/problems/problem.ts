@@ -1,20 +1,35 @@
-/**
- * A problem is a value: programs read its code and its subject, and only people read its words.
- * Tailscale's package `health` declares its warnings in the same way.
- */
+/** A problem is a value: programs read its code, its subject and its owner, and only people read its words. */
 import type { ProblemCode } from "./registry.ts";
 
-export interface Problem {
-  readonly code: ProblemCode;
-  /** The name of the machine that has the problem, if that may be another one than the reporting machine. */
-  readonly subject?: string;
+/** The words of any finding. */
+export interface Advice {
   /** The cause and its effect. It should hold no counter or age, because each change is reported and stored. */
   readonly summary: string;
   readonly fix: string;
 }
 
-/** The words of a problem, for a function whose caller knows the code. */
-export type Advice = Pick<Problem, "summary" | "fix">;
+/** A thing that a problem tells of. `services` stands for any service of the owner, and `tokens` for its ACL tokens. */
+export type Mention = { readonly service: string } | { readonly node: string } | "services" | "tokens";
+
+/** The facts that decide who sees a problem. No status shows them. */
+interface Ownership {
+  /** The owner. A problem without one is the operator's. */
+  readonly tenant?: string | undefined;
+  /** The name of the owner's entry that has the problem. The owner's words are then made from it alone. */
+  readonly entry?: string;
+  /** A token must be able to read all of these. */
+  readonly mentions?: readonly Mention[];
+}
+
+export interface Problem extends Advice, Ownership {
+  readonly code: ProblemCode;
+  /** The name of the machine that has the problem, if that may be another one than the reporting machine. */
+  readonly subject?: string;
+}
+
+/** A problem on its way to a tenant. One with an entry needs no words, and one without a code is in no status of the operator. */
+export type OwnedProblem = Ownership &
+  ({ readonly code: ProblemCode; readonly entry: string } | (Advice & { readonly code?: ProblemCode }));
 
 export function describeProblem({ summary, fix }: Advice): string {
   return `${summary}; ${fix}`;

@@ -1,30 +1,33 @@
 /**
  * The codes of all problems in one closed union. Released codes keep their meaning.
- * `npm run docs` generates docs/reference/problems.md from their comments.
+ * A feature has its codes in its `declared.ts`. `npm run docs` generates docs/reference/problems.md from their comments.
  */
 import { hostProblems } from "./codes/host.ts";
 import { nodeProblems } from "./codes/nodes.ts";
 import { processProblems } from "./codes/processes.ts";
 import { serverProblems } from "./codes/servers.ts";
+import type { ProblemDeclaration } from "./declaration.ts";
 
-const declared = { ...serverProblems, ...nodeProblems, ...hostProblems, ...processProblems };
+const ofModules = { ...serverProblems, ...nodeProblems, ...hostProblems, ...processProblems };
 
-export type ProblemCode = keyof typeof declared;
+// biome-ignore lint/suspicious/noEmptyInterface: features/declared.ts adds the codes of the features as keys.
+export interface FeatureProblems {}
 
-interface Traits {
-  /** While a machine has one of these problems, this one is a consequence there, and is left out. */
-  readonly explainedBy?: readonly ProblemCode[];
-  /** `heddle doctor` counts it among its own findings, although only a running process can observe it. */
-  readonly isForDoctor?: boolean;
-  /** The status of the fabric gets it at its first reading, because the process may not live until the second. */
-  readonly isImmediate?: boolean;
+export type ProblemCode = keyof typeof ofModules | keyof FeatureProblems;
+
+type Traits = ProblemDeclaration<ProblemCode>;
+
+const declared = new Map<string, Traits>(Object.entries(ofModules));
+
+export function declareProblems(problems: Readonly<Record<string, Traits>>): void {
+  for (const [code, traits] of Object.entries(problems)) declared.set(code, traits);
 }
 
-const traits: ReadonlyMap<string, Traits> = new Map(Object.entries(declared));
+export function problemCodes(): ProblemCode[] {
+  return [...declared.keys()] as ProblemCode[];
+}
 
-export const problemCodes = Object.keys(declared) as ProblemCode[];
-
-/** A code that only a later release knows has no traits. */
+/** A code that only a later release knows has no traits, so no tenant sees it. */
 export function traitsOf(code: string): Traits {
-  return traits.get(code) ?? {};
+  return declared.get(code) ?? {};
 }

@@ -23,6 +23,7 @@ export {
   tenantOfNetwork,
   tenantOfNetworkName,
 } from "./names.ts";
+export { problemsByCode, type TenantScope, wordsForOwner } from "./owned-problems.ts";
 export { type PooledNetwork, Tenancy, tenantShare } from "./tenancy.ts";
 export {
   assertQuota,

@@ -48,7 +48,7 @@ export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";
 export type { ShownSession } from "./status/node-status.ts";
 export { statusPart } from "./status/part.ts";
-export type { Owners, TenantEntry, TenantHooks, TenantProblem } from "./tenants/hooks.ts";
+export type { Owners, TenantHooks } from "./tenants/hooks.ts";
 export { tenantServicesPart } from "./tenants/part.ts";
 export { tenantReportPart } from "./tenants/report-part.ts";
 export const loadDefaultToken = () => import("./http/default-token.ts");

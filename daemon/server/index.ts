@@ -28,7 +28,7 @@ export { questionsPart } from "./parts/questions.ts";
 export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { settingsPart } from "./parts/settings.ts";
 export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./parts/state.ts";
-export { templateProblems, type templatesOf, tokenProblems, tokensPart } from "./parts/tokens.ts";
+export { tokensPart } from "./parts/tokens.ts";
 export { serverWatchPart } from "./parts/watch.ts";
 export { serverReleaseComponents } from "./releases.ts";
 export { replicationPart } from "./replication/part.ts";

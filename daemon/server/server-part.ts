@@ -3,6 +3,8 @@
 import type { LocalBackend, Meter, Operation, ServerBackends } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
+import type { OwnedProblem } from "../../base/problems/index.ts";
+import type { TenantScope } from "../../base/tenancy/index.ts";
 import type { ControlServer, ControlServerOptions } from "../../control/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { KubernetesPolicy } from "../../policy/index.ts";
@@ -56,6 +58,10 @@ export interface ServerHooks {
   routedRanges?(): readonly Cidr[];
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
+  /** Returns problems with their owners, for `heddle tenant show`. It may return those of further owners than `tenants`. */
+  tenantProblems?(
+    tenants: readonly TenantScope[],
+  ): readonly OwnedProblem[] | Promise<readonly OwnedProblem[]>;
   /** A setting of the fabric that the part keeps in the store. Parts with this hook precede the part `settings`. */
   readonly setting?: StoredSetting;
   /** The part's work at `heddle upgrade finish`, in order. Parts with this hook precede the part `upgrade`. */

@@ -169,7 +169,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       (restarter?.waiting() ?? []).map(({ name, networkIds: [id = ""] }) => ({
         tenant: tenancy.ofNetwork(driver.journal.networks.get(id)?.network),
         code: "docker-containers-waiting",
-        name,
+        entry: name,
       })),
     component: () =>
       driverComponent({

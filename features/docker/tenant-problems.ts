@@ -1,6 +1,8 @@
 /** The problems of Docker's containers, per tenant. The rules are those of the node's status, applied to one tenant's containers. */
+
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
+import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
+import type { Owners } from "../../daemon/agent/index.ts";
 import type { ContainerFacts } from "../../plugins/index.ts";
 import { tenantsOf, unroutedContainers } from "../../plugins/index.ts";
 
@@ -12,7 +14,7 @@ export function containerProblems(
   containers: readonly ContainerFacts[],
   copiesTraefikLabels: boolean,
   rowsOf: (containers: readonly ContainerFacts[]) => readonly ComponentStatus[],
-): TenantProblem[] {
+): OwnedProblem[] {
   const { tenancy } = owners;
   const ownerOf = (container: ContainerFacts) => {
     const [tenant, another] = tenantsOf(container, tenancy);
@@ -28,25 +30,14 @@ export function containerProblems(
       attachments: each.attachments.filter(({ network }) => tenancy.ofNetwork(network) === tenant),
     }));
     const unrouted = unroutedContainers([...own, ...ofOperator], copiesTraefikLabels);
-    const problems = [
-      ...(unrouted
-        ? [
-            {
-              code: "traefik-labels-unused" as const,
-              summary: unrouted.summary,
-              fix: traefikFix(unrouted.fix),
-            },
-          ]
-        : []),
-      ...rowsOf(own)
-        .flatMap((row) => row.problems ?? [])
-        .map((each) => ({ ...each, fix: each.fix + ofOperatorOnly })),
+    // A team can change its labels, but not the agent's configuration.
+    const ask = unrouted?.fix.startsWith("add the label") ? "" : "ask the operator to ";
+    const ofTraefik: Problem[] = unrouted
+      ? [{ ...unrouted, code: "traefik-labels-unused", fix: ask + unrouted.fix }]
+      : [];
+    const ofRows = rowsOf(own).flatMap(({ problems = [] }) => problems);
+    return [
+      { problems: [...ofTraefik, ...ofRows.map((each) => ({ ...each, fix: each.fix + ofOperatorOnly }))] },
     ];
-    return [{ problems: problems.filter(({ code }) => code !== "docker-dns-unreachable") }];
   });
-}
-
-/** A team can change its labels, but not the agent's configuration. */
-function traefikFix(fix: string): string {
-  return fix.startsWith("add the label") ? fix : `ask the operator to ${fix}`;
 }

@@ -2,9 +2,8 @@
 
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { type Advice, describeProblem, type Problem } from "../../base/problems/index.ts";
+import { type Advice, describeProblem, type OwnedProblem, type Problem } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
-import type { TenantEntry } from "../../daemon/agent/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import type { LossReason } from "./admitted-addresses.ts";
 import { egressNameLimits } from "./limits.ts";
@@ -85,10 +84,14 @@ export class EgressReport {
   }
 
   /** Returns the latest fault of each tenant, while it is recent. */
-  tenantProblems(): TenantEntry[] {
+  tenantProblems(): OwnedProblem[] {
     for (const [tenant, { atMs }] of this.#ofTenants)
       if (this.#clock.monotonicMs() - atMs >= limitShownMs) this.#ofTenants.delete(tenant);
-    return [...this.#ofTenants].map(([tenant, { name }]) => ({ tenant, code: "egress-names-failing", name }));
+    return [...this.#ofTenants].map(([tenant, { name }]) => ({
+      tenant,
+      code: "egress-names-failing",
+      entry: name,
+    }));
   }
 
   noteMishap(kind: Mishap, container: string, lookup: Lookup, tenant?: string): void {

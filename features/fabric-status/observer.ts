@@ -51,7 +51,7 @@ import {
 } from "../../registry/index.ts";
 import { Causes } from "./causes.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
-import { type CheckFacts, examineChecks } from "./checks.ts";
+import { type CheckFacts, examineChecks, readCheckFacts } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
@@ -254,7 +254,13 @@ export class FabricObserver {
     );
     const routers = routerConflicts(registry, (name) => registry.tenancy.ofName(name));
     const split = splitServices(registry, this.#stored.reach);
-    return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames, routers, split };
+    return {
+      status: withProblems(status, problems),
+      checks: readCheckFacts(registry),
+      lostNames,
+      routers,
+      split,
+    };
   }
 
   #nodes(): NodeFacts[] {
@@ -279,16 +285,6 @@ export class FabricObserver {
       const share = this.#options.reports.share(node, name, shape);
       return share?.isCurrent ? [{ node, value: share.value }] : [];
     });
-  }
-
-  #checks(nodes: readonly NodeFacts[]): CheckFacts {
-    const { registry } = this.#options;
-    return {
-      // Each node of the fabric has a derived check for its liveness.
-      total: registry.status().checks + nodes.length,
-      notPassing: [...registry.checksInState("critical"), ...registry.checksInState("warning")],
-      downNodes: new Set(nodes.filter(({ isLive }) => !isLive).map(({ name }) => name.toLowerCase())),
-    };
   }
 
   /** Returns false if the store does not answer in time. A slow read continues, and serves a later request. */

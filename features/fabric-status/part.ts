@@ -42,6 +42,8 @@ export const fabricStatusPart = serverPart({
     });
     return {
       operations: async () => (await import("./routes.ts")).fabricStatusOperations(read),
+      tenantProblems: async (tenants) =>
+        (await import("./owned-problems.ts")).ownedProblems({ registry, reports, fabric }, tenants),
       serverForgotten: invalidate,
       overviewMetrics: async () => fabricMetrics(await read(allRights)),
     };

@@ -1,9 +1,11 @@
 /** The row `published ports`: Heddle's ports that a container on one of Docker's bridges, or a program, has too. Pure. */
+
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { printable } from "../../base/files/index.ts";
+import type { OwnedProblem } from "../../base/problems/index.ts";
 import { someOf } from "../../base/text/index.ts";
-import type { Owners, TenantEntry } from "../../daemon/agent/index.ts";
+import type { Owners } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import { type ContainerFacts, collides, containerName, type Endpoint } from "../../plugins/index.ts";
 import type { Listener } from "./host-listeners.ts";
@@ -64,11 +66,11 @@ function conflictsIn(facts: PortFacts) {
 }
 
 /** Names only the tenant's side of each conflict. */
-export function tenantPortConflicts({ tenancy }: Owners, facts: PortFacts): TenantEntry[] {
+export function tenantPortConflicts({ tenancy }: Owners, facts: PortFacts): OwnedProblem[] {
   return conflictsIn(facts).map(({ ip, owner, port }) => ({
     tenant: tenancy.ofAddress(ip),
     code: "port-published-twice",
-    name: `${port} of ${owner}`,
+    entry: `${port} of ${owner}`,
   }));
 }
 

@@ -1,8 +1,10 @@
 /** Runs a second registrar on podman's socket, which speaks Docker's API, and collects the facts for the row `podman`. */
+
 import { existsSync, realpathSync } from "node:fs";
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
-import type { AgentContext, Dataplane, Owners, TenantProblem } from "../../daemon/agent/index.ts";
+import type { OwnedProblem } from "../../base/problems/index.ts";
+import type { AgentContext, Dataplane, Owners } from "../../daemon/agent/index.ts";
 import {
   type DockerLabels,
   EngineClient,
@@ -93,7 +95,7 @@ export class NodePodman {
     needed.onTenants(() => this.#registrar?.replan());
   }
 
-  tenantProblems(owners: Owners): readonly TenantProblem[] {
+  tenantProblems(owners: Owners): readonly OwnedProblem[] {
     return [...(this.#registrar?.tenantProblems() ?? []), ...podmanTenantProblems(owners, this.#facts())];
   }
 

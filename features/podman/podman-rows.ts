@@ -1,9 +1,9 @@
 /** The row `podman` of the status: what the containers of podman's netavark backend lack, and why. Pure. */
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../base/problems/index.ts";
+import { type OwnedProblem, type Problem, problemOfFault } from "../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../base/text/index.ts";
-import type { Owners, TenantProblem } from "../../daemon/agent/index.ts";
+import type { Owners } from "../../daemon/agent/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import { type AttachRequest, containerName, type Registrar } from "../../plugins/index.ts";
 import type { NetworkPolicy } from "../../policy/index.ts";
@@ -35,7 +35,7 @@ export function podmanRows(facts: PodmanFacts): readonly ComponentStatus[] {
 }
 
 /** Examines each tenant's containers with its own policies. The registrar reports the problems of their services itself. */
-export function podmanTenantProblems(owners: Owners, facts: PodmanFacts): TenantProblem[] {
+export function podmanTenantProblems(owners: Owners, facts: PodmanFacts): OwnedProblem[] {
   const ownerOf = ({ network }: { readonly network: string }) => owners.tenancy.ofNetwork(network);
   const found = owners.each(facts.requests, ownerOf, (requests, tenant) =>
     podmanRows({

@@ -76,7 +76,7 @@ export const serviceAddressesPart = agentPart({
       tenantProblems: ({ tenancy }) =>
         services
           .failing()
-          .map((name) => ({ tenant: tenancy.ofName(name), code: "service-addresses-failing", name })),
+          .map((name) => ({ tenant: tenancy.ofName(name), code: "service-addresses-failing", entry: name })),
       status: () => services.components(),
     };
   },

@@ -86,6 +86,8 @@ export const setsPart = serverPart({
         runner.start();
         teardown.add("check of sets", () => runner.stop());
       },
+      tenantProblems: async () =>
+        (await import("./sets-row.ts")).ownedProblems(await readSets(store), api.registry, clock.wallMs()),
       async status() {
         if (mirror.records.size === 0) return [];
         const { setsComponent } = await import("./sets-row.ts");

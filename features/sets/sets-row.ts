@@ -1,16 +1,16 @@
-/** The row `sets` of `heddle status`. Pure. */
+/** The problems of sets, for the row `sets` of `heddle status` and for their tenants. Pure. */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
-import type { Problem } from "../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
 import { ago, count, someOf } from "../../base/text/index.ts";
 import { nearEnd } from "../../daemon/process/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
-import { accessorOf, currentReport } from "./records.ts";
+import { accessorOf, currentReport, type StoredSet } from "./records.ts";
 
 type Tokens = Pick<RegistryReads["acl"]["tokens"], "get">;
 
 /** The servers restore a set with the rights of the token that applied it. */
-function tokenProblems(set: string, declared: string, tokens: Tokens, nowMs: number): Problem[] {
-  const token = tokens.get(accessorOf(declared));
+function tokenProblems(set: string, accessor: string, tokens: Tokens, nowMs: number): Problem[] {
+  const token = tokens.get(accessor);
   const end =
     token?.expiresAtMs === undefined
       ? undefined
@@ -19,6 +19,22 @@ function tokenProblems(set: string, declared: string, tokens: Tokens, nowMs: num
   const summary = `the ACL token that applied set ${set} ${end}`;
   const fix = "run `heddle apply` with its file again, and with a token that does not expire";
   return [{ code: "acl-token-expiring", subject: set, summary, fix }];
+}
+
+/** The cause of a failed restore may name entries of others, so the owner learns only the set. */
+export function ownedProblems(
+  sets: ReadonlyMap<string, StoredSet>,
+  { tenancy, acl }: Pick<RegistryReads, "tenancy" | "acl">,
+  nowMs: number,
+): OwnedProblem[] {
+  return [...sets].flatMap(([name, set]) => {
+    const fix = "run `heddle apply` with its file again, which names the cause";
+    const found: Problem[] =
+      set.currentReport.problem === undefined
+        ? tokenProblems(name, set.accessor, acl.tokens, nowMs)
+        : [{ code: "set-not-restored", summary: `set ${name} is not as declared`, fix }];
+    return found.map((problem) => ({ ...problem, tenant: tenancy.ofName(name) }));
+  });
 }
 
 /** `records` are those of records.ts, by their key after `sets/`. */
@@ -43,7 +59,7 @@ export function setsComponent(
         fix: "run `heddle apply` with its file again",
       },
     ]);
-  const ending = sets.flatMap(({ name, text }) => tokenProblems(name, text, tokens, nowMs));
+  const ending = sets.flatMap(({ name, text }) => tokenProblems(name, accessorOf(text), tokens, nowMs));
   if (ending.length > 0) return problemRows("sets", ending);
   const [last] = sets
     .flatMap(({ name, restored }) => (restored ? { name, ...restored } : []))

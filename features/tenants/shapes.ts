@@ -1,6 +1,6 @@
 /** What the API takes and returns about tenants, and what nodes report about them. Released fields stay. */
 import * as z from "zod";
-import { models } from "../../api/index.ts";
+import { models, problemCode } from "../../api/index.ts";
 import { type QuotaName, quotaNames, type TenantOverview } from "../../base/tenancy/index.ts";
 
 function byQuota<Value extends z.ZodType>(value: Value) {
@@ -95,7 +95,7 @@ export const portsShare = z.record(z.string(), z.int());
 /** A node's share `tenant-problems`: by tenant, in words that name nothing of the others. */
 export const problemsShare = z.record(
   z.string(),
-  z.array(z.object({ ...advice, code: z.string().exactOptional() })),
+  z.array(z.object({ ...advice, code: problemCode.exactOptional() })),
 );
-/** A node's share `tenant-entries`: by tenant, its entries that have a problem. The server has the sentence for each code. */
-export const entriesShare = z.record(z.string(), z.array(z.object({ code: z.string(), names: z.string() })));
+/** A node's share `tenant-entries`: by tenant, its entries that have a problem. The declaration of each code has its sentence. */
+export const entriesShare = z.record(z.string(), z.array(z.object({ code: problemCode, names: z.string() })));

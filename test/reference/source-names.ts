@@ -117,7 +117,7 @@ export function sysctls(): string[] {
 
 export function environmentVariables(): string[] {
   const launcher = { text: readFileSync(join(projectRoot, "cli/heddle"), "utf8") };
-  const codes: readonly string[] = errorCodes;
+  const codes: readonly string[] = errorCodes();
   return [
     ...find([...files, launcher], /\b((?:HEDDLE|CONSUL)_[A-Z_]+)/g),
     ...find(files, /\benv\["(\w+)"\](?! = )/g, /\.env\(\s*"(\w+)"/g),

@@ -3,28 +3,48 @@
 import { describe, expect, test } from "vitest";
 import { errorCodes } from "../../base/errors/index.ts";
 import { problemCodes } from "../../base/problems/index.ts";
+import { declaredCodes, isDeclaration } from "../reference/declared-codes.ts";
 import { productFiles } from "./source-files.ts";
 
-test("every code of a problem is used in the product", () => {
-  // That table has every code.
-  const ofTenants = "features/tenants/server/problem-table.ts";
-  const files = productFiles().filter(({ path }) => path !== ofTenants && !path.startsWith("base/problems/"));
-  expect(problemCodes.filter((code) => !files.some(({ text }) => text.includes(`"${code}"`)))).toEqual([]);
-});
+describe.each([
+  ["errors", errorCodes],
+  ["problems", problemCodes],
+] as const)("the codes of %s", (kind, registered) => {
+  const declared = declaredCodes(kind);
+  const files = productFiles();
+  const usersOf = (code: string, among = files) =>
+    among.flatMap(({ path, text }) => (text.includes(`"${code}"`) ? path : []));
 
-describe("error codes", () => {
-  test("are declared once", () => {
-    expect(errorCodes).toEqual([...new Set(errorCodes)]);
+  test("are declared once, by a file that is listed in features/declared.ts or in the registry", () => {
+    expect(declared.map(({ code }) => code).toSorted()).toEqual(registered().toSorted());
   });
 
   test("are all used in the product", () => {
-    const source = productFiles()
-      .filter(({ path }) => !path.startsWith("base/errors/"))
-      .map(({ text }) => text)
-      .join("\n");
-    expect(errorCodes.filter((code) => !source.includes(`"${code}"`))).toEqual([]);
+    const others = files.filter(({ path }) => !isDeclaration(path));
+    expect(registered().filter((code) => usersOf(code, others).length === 0)).toEqual([]);
   });
 
+  test("that a feature declares are not used in a lower layer", () => {
+    const lower = files.filter(({ path }) => !/^(features|cli|web)\//.test(path));
+    // `hidden` is an ordinary word too.
+    const ofFeatures = declared.filter(({ code, path }) => path.startsWith("features/") && /[_-]/.test(code));
+    expect(ofFeatures.flatMap(({ code }) => usersOf(code, lower).map((path) => `${path}: ${code}`))).toEqual(
+      [],
+    );
+  });
+});
+
+test("a feature's declarations import only from base, because every command loads them", () => {
+  const heavy = productFiles().filter(
+    ({ path, text }) =>
+      path.startsWith("features/") &&
+      isDeclaration(path) &&
+      /^import (?!type )[^;]*from "(?!\.\.\/\.\.\/base\/)/m.test(text),
+  );
+  expect(heavy.map(({ path }) => path)).toEqual([]);
+});
+
+describe("error codes", () => {
   test("are present on every error that the product throws", () => {
     const bare = productFiles().filter(({ text }) => /throw new (Error|TypeError|RangeError)\(/.test(text));
     expect(bare.map(({ path }) => path)).toEqual([]);

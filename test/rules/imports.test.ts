@@ -57,7 +57,6 @@ const featureEntries = [
   "daemon/server/server.ts",
   "daemon/server/restart-until-started.ts",
   "daemon/process/address-messages.ts",
-  "daemon/process/status/limited-tenants.ts",
   "daemon/process/status/row-problem.ts",
   "daemon/process/status/verdict.ts",
 ];
@@ -94,6 +93,8 @@ function complaint(from: string, specifier: string): string | undefined {
   if (layerOf(toFolder) < 0) return `${from} imports ${to}, which is in no layer`;
   if (layerOf(toFolder) <= layerOf(fromFolder)) return `${from} imports ${to}: import from lower layers only`;
   if (fromFolder === "features" && featureEntries.includes(to)) return undefined;
+  // Every command loads it. Without a bundle, the index would load much more.
+  if (to === "features/declared.ts") return undefined;
   if (to !== `${toFolder}/index.ts`) return `${from} imports ${to}: import ${toFolder}/index.ts instead`;
   return undefined;
 }

@@ -1,21 +1,20 @@
 /** Any process of Heddle. */
+import type { ProblemDeclarations } from "../declaration.ts";
+
 export const processProblems = {
   /** The configuration could not be reloaded, or a part of it is ignored. */
   "configuration-ignored": {},
-  /** A host cannot carry out its part of a move from Consul, or does not know which side is the authority. */
-  "consul-move-stuck": {},
-  /** A service or check of the host's Consul agent cannot be copied, which prevents the switch. */
-  "consul-copy-incomplete": {},
-  /** A client has changed Consul's keys after the switch to Heddle. */
-  "consul-written-after-switch": {},
-  /** A host runs Consul without Heddle after the switch, so its clients get outdated data. */
-  "consul-used-after-switch": {},
   /** The process recently ran out of file descriptors. */
   "descriptors-exhausted": {},
   /** An agent or a server has its maximum of watchers, and refuses further blocking queries of the clients that have most. */
   "watchers-refused": { explainedBy: ["client-limited"] },
   /** A client has reached its share of a limit within the last 30 s, so some of its requests were refused. */
-  "client-limited": {},
+  "client-limited": {
+    forOwner: {
+      summary: (names) => `clients exceed their share of a limit, so some requests are refused: ${names}`,
+      fix: "stop these clients, or let them send fewer requests at a time",
+    },
+  },
   /** A certificate of the process is not valid now, and its replacement has not succeeded yet. */
   "certificate-invalid": {},
   /** The certificate of `--https-cert` ends soon. */
@@ -23,7 +22,7 @@ export const processProblems = {
   /** The certificate of `--https-client-ca`, `--dns-tls-cert`, `--store-cert` or `--store-ca` ends soon. */
   "certificate-file-expiring": {},
   /** The ACL token of an agent, or the one that applied a set, ends soon. */
-  "acl-token-expiring": {},
+  "acl-token-expiring": { forOwner: {} },
   /** A removed file or socket cannot be made again. */
   "file-gone": { isForDoctor: true },
   /** A background task keeps failing. */
@@ -44,4 +43,4 @@ export const processProblems = {
   "part-starting": {},
   /** A part of the process cannot tell its status or its metrics. */
   "part-unreadable": {},
-} as const;
+} satisfies ProblemDeclarations;

@@ -1,3 +1,6 @@
+/** The store, the servers, and the state that the servers keep. */
+import type { ProblemDeclarations } from "../declaration.ts";
+
 /** The reasons that a server gives for the silence of its own member. */
 const ownReasons = [
   "etcd-disk-slow",
@@ -8,38 +11,24 @@ const ownReasons = [
   "etcd-data-lost",
 ] as const;
 
-/** The store, the servers, and the state that the servers keep. */
 export const serverProblems = {
   /** A server cannot reach its store. */
   "store-lost": { explainedBy: ["servers-moved"] },
-  /** A server could not read its store for the status, and knows no reason yet. */
-  "store-unread": {},
   /** The store, or the journal of an agent, refuses writes, for example on a full disk. */
-  "writes-refused": { explainedBy: ["etcd-disk-unusable", "host-disk"] },
+  "writes-refused": {
+    explainedBy: ["etcd-disk-unusable", "host-disk"],
+    effect: "the agent cannot save changes, so new containers and services may fail",
+  },
   /** Writes keep ending with an unknown outcome, for example because the leader of the store keeps changing. */
   "writes-uncertain": { explainedBy: ["etcd-disk-slow"] },
-  /** The fabric has tenants, but its ACLs no longer deny by default. */
-  "tenants-unprotected": {},
-  /** A network belongs to a tenant that the store does not have, as after the restore of an older backup. */
-  "tenant-lost": {},
-  /** A token or role of a tenant has a policy that grants more than a tenant can have. These rules have no effect. */
-  "tenant-policy-without-effect": {},
   /** Records of the store cannot be read. */
   "store-damaged": {},
-  /** The operator's own etcd or Consul has lost its quorum. */
-  "store-no-quorum": {},
-  /** A member of the operator's own etcd or Consul does not respond, has no leader, or was removed. */
-  "store-member-lost": {},
-  /** The operator's own etcd or Consul has only two members. */
-  "store-pair": {},
   /** Servers or members of the store are missing; the status of the fabric names them. */
   "redundancy-reduced": {},
   /** The etcd that the servers run has no quorum. */
   "etcd-no-quorum": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
   "etcd-member-down": { explainedBy: [...ownReasons, "machine-down", "server-missing"], isForDoctor: true },
-  /** Two running servers do not reach each other's member of that etcd. */
-  "servers-apart": {},
   /** This server has a new address, and does not find the others, which may have moved too; or a server's public address has changed. */
   "servers-moved": { isForDoctor: true },
   /** The etcd at a member's address belongs to another cluster. */
@@ -84,16 +73,8 @@ export const serverProblems = {
   "server-missing": { explainedBy: ["machine-down", "servers-moved"] },
   /** A member of etcd has joined, and its server has never started. */
   "server-unstarted": {},
-  /** A server runs, but nodes cannot connect to it. */
-  "server-unreachable": {},
-  /** A node reaches only one of several running servers, so it depends on that one. */
-  "node-one-server": {},
   /** A setting that must be the same on all servers differs between them, or from the value that the fabric uses. */
   "settings-differ": {},
-  /** All hosts run this release, but `heddle upgrade finish` has not run, or was interrupted. */
-  "upgrade-unfinished": { explainedBy: ["recovery-running"] },
-  /** A server or a node runs a release that the fabric no longer works with. */
-  "release-too-old": {},
   /** The servers collect the address plan from the nodes, and admit none meanwhile. */
   "recovery-running": {},
   /** A node has shown that the store was restored from an older copy, so the servers have begun a recovery. */
@@ -101,7 +82,11 @@ export const serverProblems = {
   /** Machines of tenants know a later state of the store, which may be an older copy. Only they are refused. */
   "tenant-nodes-newer": {},
   /** Ephemeral machines that the fabric has forgotten cannot join again with their token. */
-  "nodes-shut-out": {},
+  "nodes-shut-out": {
+    forOwner: {
+      fix: "ask the operator for a new join token, and join these machines with it; or switch them off",
+    },
+  },
   /** Nodes are refused, because their containers have addresses from another store. */
   "nodes-of-other-store": {},
   /** A regular backup has failed. */
@@ -110,12 +95,14 @@ export const serverProblems = {
   "backup-command-failed": {},
   /** No regular backup was reported for two intervals. */
   "backup-overdue": {},
-  /** The certificate of the fabric's authority, of a link or of a node ends soon. */
-  "certificate-expiring": {},
   /** A long-lived token of ephemeral nodes ends soon, or is nearly used up. */
-  "join-token-expiring": {},
+  "join-token-expiring": {
+    forOwner: { fix: "ask the operator for a new join token, and put it into the machine template" },
+  },
   /** No server has an address in the join line of a valid token of ephemeral nodes. */
-  "join-token-serverless": {},
+  "join-token-serverless": {
+    forOwner: { fix: "ask the operator for a new join token, and put it into the machine template" },
+  },
   /** The link to another datacenter is stale, unreachable or refused. */
   "link-broken": {},
   /** A link reaches only one of the other datacenter's servers, so it depends on that one. */
@@ -123,31 +110,12 @@ export const serverProblems = {
   /** Instances of another datacenter are left out, because their addresses collide with local ones. */
   "link-collision": {},
   /** A service names a failover target that does not exist. */
-  "failover-unknown": {},
+  "failover-unknown": {
+    forOwner: {
+      summary: (names) => `the metadata heddle-failover names an unknown target (${names})`,
+      fix: "correct the metadata, or ask the operator for a link to that datacenter",
+    },
+  },
   /** All pools of a network and family are used up, or a node gets no block. */
-  "pool-full": {},
-  /** A member of a set cannot be restored. */
-  "set-not-restored": {},
-  /** `--pod-pool` or `--pod-backend` cannot be applied. */
-  "pod-network-refused": {},
-  /** A public address is not announced or is in conflict, or a service gets none. */
-  "public-address-failing": {},
-  /** A gateway for peers is down, or has left the fabric. */
-  "gateway-down": { isForDoctor: true },
-  /** A service is registered in the range of a route that lacks a working gateway. */
-  "routed-service-unreachable": {},
-  /** No gateway of a route is in the fabric and has a running agent. */
-  "route-gateways-down": {},
-  /** A network of a route was removed and created again, so its containers take the routes of their own nodes. */
-  "route-network-replaced": {},
-  /** A health check is critical, or has a warning. */
-  "check-failing": {},
-  /** Clients ask for a service or a container that is gone. */
-  "name-lost": {},
-  /** Instances define a router, a service or a middleware of Traefik differently. */
-  "router-conflict": {},
-  /** A service has instances in networks that cannot reach each other. */
-  "service-split": {},
-  /** The token may not read the services or nodes that have a problem. */
-  hidden: {},
-} as const;
+  "pool-full": { forOwner: {} },
+} satisfies ProblemDeclarations;

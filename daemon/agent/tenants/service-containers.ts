@@ -7,6 +7,7 @@
  *
  * A tenant cannot publish the port of a service of the operator either, so the order of the two does not matter.
  */
+
 import { networkInterfaces } from "node:os";
 import {
   type ComponentStatus,
@@ -18,6 +19,7 @@ import {
 import { familyOf, type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { type Fault, faultOf } from "../../../base/errors/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 import type { EndpointService, PortClaimant, ReservedPorts } from "../../../plugins/index.ts";
@@ -32,7 +34,6 @@ import {
 } from "../../../registry/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { DataplaneHooks } from "../dataplane/hooks.ts";
-import type { TenantProblem } from "./hooks.ts";
 
 export interface NodeContainersOptions {
   readonly state: AgentState;
@@ -55,7 +56,7 @@ const refusalLastsMs = 90_000;
 export class NodeContainers implements ServiceContainers {
   readonly #options: NodeContainersOptions;
   /** By ID of the service. */
-  readonly #refusals = new Map<string, { readonly problem: TenantProblem; readonly lasts: () => boolean }>();
+  readonly #refusals = new Map<string, { readonly problem: OwnedProblem; readonly lasts: () => boolean }>();
 
   constructor(options: NodeContainersOptions) {
     this.#options = options;
@@ -101,7 +102,7 @@ export class NodeContainers implements ServiceContainers {
   }
 
   /** Nomad only logs a refusal, where the team cannot read it. */
-  problems(): readonly TenantProblem[] {
+  problems(): readonly OwnedProblem[] {
     for (const [id, { lasts }] of this.#refusals) if (!lasts()) this.#refusals.delete(id);
     return [...this.#refusals.values()].map(({ problem }) => problem);
   }

@@ -1,10 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { systemClock } from "../../../base/clock/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import { noteLimited } from "../../../base/queue/index.ts";
 import { controlServerLimits } from "../../../control/index.ts";
 import { allRights } from "../../../registry/index.ts";
 import { twoTenants } from "../../../test/fixtures/two-tenants.ts";
-import type { TenantFinding, TenantHooks } from "./hooks.ts";
+import type { TenantHooks } from "./hooks.ts";
 import { sharesOf, TenantReport } from "./tenant-report.ts";
 
 function open(hooks: readonly TenantHooks[], cutOff: readonly object[] = []) {
@@ -26,14 +27,14 @@ function open(hooks: readonly TenantHooks[], cutOff: readonly object[] = []) {
   return { read, reportChanged, clock };
 }
 
-const entry = (tenant: string | undefined, name: string): TenantFinding => ({
+const entry = (tenant: string | undefined, name: string): OwnedProblem => ({
   tenant,
   code: "peers-failing",
-  name,
+  entry: name,
 });
 
 test("a problem counts from its second reading, and ends with its first absence", async () => {
-  let found: TenantFinding[] = [];
+  let found: OwnedProblem[] = [];
   const { read, reportChanged } = open([
     { tenantProblems: () => Promise.reject(new Error("broken")) },
     { tenantProblems: () => found },
@@ -75,4 +76,14 @@ test("the problems of a noisy tenant change nothing for another, and all fit int
   );
   const all = sharesOf(Array.from({ length: 500 }, (_, at) => noise(`t${at}`)).flat());
   expect(Buffer.byteLength(JSON.stringify(all))).toBeLessThan(controlServerLimits.reportMaxBytes * 0.51);
+});
+
+test("a node reports only the entry of a problem that has one, and nothing of a code that is the operator's", () => {
+  const words = { tenant: "physics", summary: "secret", fix: "secret" };
+  const found: OwnedProblem[] = [
+    { ...words, code: "peers-failing", entry: "a" },
+    { ...words, code: "peers-failing" },
+    { ...words, code: "docker-dns-unreachable" },
+  ];
+  expect(sharesOf(found)).toEqual({ "tenant-entries": { physics: [{ code: "peers-failing", names: "a" }] } });
 });

@@ -7,14 +7,15 @@
 import type { RightsSource } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import type { Fault } from "../../../base/errors/index.ts";
-import { TenantView } from "../../../base/tenancy/index.ts";
-import { compareText, someOf } from "../../../base/text/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
+import { problemsByCode, TenantView, wordsForOwner } from "../../../base/tenancy/index.ts";
+import { compareText } from "../../../base/text/index.ts";
 import type { EndpointService } from "../../../plugins/index.ts";
 import type { AgentState } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
-import { limitedByTenant } from "../../process/status/limited-tenants.ts";
-import type { Owners, TenantEntry, TenantFinding, TenantHooks, TenantProblem } from "./hooks.ts";
+import { limitedOfTenants } from "../../process/status/limited-tenants.ts";
+import type { Owners, TenantHooks } from "./hooks.ts";
 
 /** The part of `reportMaxBytes` that all tenants share. */
 const bytesMax = 16 * 1024;
@@ -58,7 +59,7 @@ export class TenantReport {
 
   async read(): Promise<void> {
     const found = this.#options.dataplane.view.tenancy.isEmpty ? [] : await this.#find();
-    const keyOf = ({ tenant, code }: TenantFinding) => `${tenant} ${code}`;
+    const keyOf = ({ tenant, code }: OwnedProblem) => `${tenant} ${code}`;
     const shares = sharesOf(found.filter((each) => this.#previous.has(keyOf(each))));
     this.#previous = new Set(found.map(keyOf));
     if (JSON.stringify(shares) === JSON.stringify(this.shares)) return;
@@ -66,7 +67,7 @@ export class TenantReport {
     this.#options.connection.reportChanged();
   }
 
-  async #find(): Promise<TenantFinding[]> {
+  async #find(): Promise<OwnedProblem[]> {
     const { hooks, dataplane, rights, clock, log } = this.#options;
     const { tenancy } = dataplane.view;
     const owners = ownersIn(tenancy);
@@ -78,12 +79,10 @@ export class TenantReport {
         // The part's own row fails for the same reason, and the other parts still count.
         log.debug({ error }, "read the problems of tenants");
       }
-    for (const [tenant, clients] of await limitedByTenant(clock, tenancy, { rightsOf: rights.ofRequest }))
-      found.push(...clients.map((name) => ({ tenant, code: "client-limited" as const, name })));
-    return found;
+    return [...found, ...(await limitedOfTenants(clock, tenancy, { rightsOf: rights.ofRequest }))];
   }
 
-  #refused(): TenantFinding[] {
+  #refused(): OwnedProblem[] {
     const { registrations, dataplane } = this.#options;
     const { tenancy } = dataplane.view;
     return [...registrations.refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
@@ -96,13 +95,13 @@ export class TenantReport {
   }
 
   /** A network of the same name may have been that of an earlier tenant. */
-  #cutOff(): TenantEntry[] {
+  #cutOff(): OwnedProblem[] {
     const { dataplane, clock } = this.#options;
     const { tenancy } = dataplane.view;
     return dataplane.endpoints.cutOff.list().flatMap(({ name, network, atMs = 0 }) => {
       const tenant = tenancy.ofNetwork(network);
       const isOwn = tenant && new TenantView(tenant, tenancy).owned(network, atMs, clock.wallMs());
-      return isOwn ? { tenant, code: "containers-cut-off", name } : [];
+      return isOwn ? { tenant, code: "containers-cut-off", entry: name } : [];
     });
   }
 }
@@ -122,7 +121,7 @@ export function ownersIn(tenancy: Owners["tenancy"]): Owners {
 }
 
 /** Returns the shares `tenant-entries` and `tenant-problems`. The tenants take turns within the size limit. */
-export function sharesOf(found: readonly TenantFinding[]): Record<string, Record<string, object[]>> {
+export function sharesOf(found: readonly OwnedProblem[]): Record<string, Record<string, object[]>> {
   const lists = [...Map.groupBy(found, ({ tenant }) => tenant)]
     .flatMap(([tenant, own]) => (tenant === undefined ? [] : { tenant, items: itemsOf(own) }))
     .toSorted((a, b) => compareText(a.tenant, b.tenant));
@@ -143,16 +142,16 @@ export function sharesOf(found: readonly TenantFinding[]): Record<string, Record
 }
 
 /** Lists the first problem of each code before any second one. */
-function itemsOf(own: readonly TenantFinding[]): object[] {
+function itemsOf(own: readonly OwnedProblem[]): object[] {
   const cut = (text: string) =>
     text.length > textCharsMax ? `${text.slice(0, textCharsMax).toWellFormed()}…` : text;
-  const byCode = [...Map.groupBy(own, ({ code }) => code)].map(([code, alike]) => {
-    const names = [...new Set(alike.flatMap((each) => ("name" in each ? each.name : [])))].toSorted();
-    const texts = alike.filter((each): each is TenantProblem => "summary" in each);
-    return [
-      ...(names.length > 0 ? [{ code, names: cut(someOf(names)) }] : []),
-      ...texts.map(({ summary, fix }) => ({ ...(code && { code }), summary: cut(summary), fix })),
-    ];
-  });
+  const itemOf = (problem: OwnedProblem) => {
+    const { code, entry } = problem;
+    if (entry !== undefined) return { code, names: cut(entry) };
+    return "summary" in problem
+      ? { ...(code && { code }), summary: cut(problem.summary), fix: problem.fix }
+      : [];
+  };
+  const byCode = problemsByCode(own.filter(wordsForOwner)).map((alike) => alike.flatMap(itemOf));
   return [...byCode.flatMap((items) => items.slice(0, 1)), ...byCode.flatMap((items) => items.slice(1))];
 }

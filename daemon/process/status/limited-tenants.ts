@@ -1,6 +1,7 @@
 /** Tells which of the clients that this process has recently limited belong to tenants. It never shows a secret. */
 import { type RightsSource, secretOfClient } from "../../../api/index.ts";
 import { type Clock, waitInBackground } from "../../../base/clock/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import { limitedClients } from "../../../base/queue/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 
@@ -13,12 +14,12 @@ interface Lookups {
   readonly tenantOfNode?: (node: string) => string | undefined;
 }
 
-/** Returns each tenant's clients as `10.60.0.5 (DNS connections)`. A token appears with the start of its ID, as in lists. */
-export async function limitedByTenant(
+/** An entry reads `10.60.0.5 (DNS connections)`. A token appears with the start of its ID, as in lists. */
+export async function limitedOfTenants(
   clock: Clock,
   tenancy: Tenancy,
   { rightsOf, tenantOfNode }: Lookups,
-): Promise<ReadonlyMap<string, readonly string[]>> {
+): Promise<OwnedProblem[]> {
   const identify = async (client: string): Promise<readonly [tenant: string | undefined, name: string]> => {
     const secret = secretOfClient(client);
     if (secret === undefined) {
@@ -34,13 +35,10 @@ export async function limitedByTenant(
     const rights = await waitInBackground(clock, rightsWaitMs, asking);
     return [rights?.tenant, `token ${rights?.spec.accessor.slice(0, 8)}`];
   };
-  const found = await Promise.all(
-    limitedClients(clock, Number.POSITIVE_INFINITY).map(
-      async ({ client, what }) => [...(await identify(client)), what] as const,
-    ),
+  return Promise.all(
+    limitedClients(clock, Number.POSITIVE_INFINITY).map(async ({ client, what }) => {
+      const [tenant, name] = await identify(client);
+      return { code: "client-limited" as const, tenant, entry: `${name} (${what})` };
+    }),
   );
-  const byTenant = new Map<string, string[]>();
-  for (const [tenant, name, what] of found)
-    if (tenant !== undefined) byTenant.set(tenant, [...(byTenant.get(tenant) ?? []), `${name} (${what})`]);
-  return byTenant;
 }

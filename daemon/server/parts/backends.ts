@@ -5,6 +5,7 @@ import {
   everybody,
   type MesosBackend,
   RequestShares,
+  type RightsSource,
   type ServerBackends,
 } from "../../../api/index.ts";
 import { parseFqdn } from "../../../base/addr/index.ts";
@@ -20,6 +21,7 @@ import {
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { limitedClientsRows } from "../../process/status/limited-clients.ts";
+import { limitedOfTenants } from "../../process/status/limited-tenants.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { authorityBackend, lazyTrustBackend } from "../authority-backend.ts";
 import { logControl } from "../control-log.ts";
@@ -69,7 +71,17 @@ export const federationPart = serverPart({
     });
     teardown.add("links", () => federation.close());
     const links = () => federation.linked().map((link) => link.status());
-    return { value: federation, status: () => linksComponents(links(), federation.skippedTargets()) };
+    return {
+      value: federation,
+      status: () => linksComponents(links(), federation.skippedTargets()),
+      tenantProblems: () =>
+        federation.skippedTargets(Number.POSITIVE_INFINITY).map((entry) => ({
+          code: "failover-unknown",
+          tenant: catalog.registry.tenancy.ofName(entry),
+          entry,
+          mentions: ["services"],
+        })),
+    };
   },
 });
 
@@ -138,6 +150,8 @@ export const backendsPart = serverPart({
       containers: async (...given) => (await loadAddresses()).containers(...given),
       node: async (...given) => (await loadAddresses()).node(...given),
     };
+    const rightsOf: RightsSource = acl ? (secret) => acl.rights.of(secret) : everybody;
+    const tenantOfNode = (node: string) => registry.node(node)?.fabric?.tenant;
     return {
       value: {
         registry,
@@ -161,7 +175,8 @@ export const backendsPart = serverPart({
         ...(mesos && { mesos }),
         ...(acl && { acl }),
       },
-      status: () => limitedClientsRows(clock, acl ? (secret) => acl.rights.of(secret) : everybody),
+      status: () => limitedClientsRows(clock, rightsOf),
+      tenantProblems: () => limitedOfTenants(clock, registry.tenancy, { rightsOf, tenantOfNode }),
     };
   },
 });

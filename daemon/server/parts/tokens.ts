@@ -37,13 +37,23 @@ export const tokensPart = serverPart({
         ? templatesOf(all, watch.roster.advertised(), clock.wallMs())
         : [];
     };
+    const problems = () => [
+      ...records().flatMap((token) => tokenProblems(token, clock.wallMs())),
+      ...templates().flatMap(templateProblems),
+    ];
+    // The subject is the tenant. Its machines try every server, so the problem of one server is enough.
+    const shutOut = () => {
+      const rows = watch.roster
+        .list()
+        .flatMap(({ rows = [] }) => rows.filter(({ code }) => code === "nodes-shut-out"));
+      return [...Map.groupBy(rows, ({ subject }) => subject)].flatMap(([tenant, [row]]) =>
+        row ? { ...row, tenant } : [],
+      );
+    };
     return {
       value: templates,
-      status: () =>
-        problemRows("join tokens", [
-          ...records().flatMap((token) => tokenProblems(token, clock.wallMs())),
-          ...templates().flatMap(templateProblems),
-        ]),
+      status: () => problemRows("join tokens", problems()),
+      tenantProblems: () => [...problems(), ...shutOut()],
     };
   },
 });
@@ -68,9 +78,9 @@ export function templatesOf(
 
 export function templateProblems(template: Template): Problem[] {
   if (template.servers?.length !== 0) return [];
-  const { token: subject } = template;
+  const { token: subject, tenant } = template;
   const summary = `no server has an address in the join line of token ${subject}, so its machines cannot join`;
-  return [{ code: "join-token-serverless", subject, summary, fix: templateRenewal(template) }];
+  return [{ code: "join-token-serverless", subject, tenant, summary, fix: templateRenewal(template) }];
 }
 
 /** A token with a short lifetime or few uses was meant to end, and is no problem. */
@@ -88,6 +98,8 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
     {
       code: "join-token-expiring",
       subject: id,
+      // Only the operator can remove a token that has ended.
+      tenant: nowMs < expiresAtMs && usesLeft > 0 ? token.tenant : undefined,
       summary: `the token ${id} of ephemeral nodes ${end}`,
       fix: condition + templateRenewal({ ...token, token: id }),
     },

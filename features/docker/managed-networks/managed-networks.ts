@@ -12,9 +12,9 @@ import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { faultOf, isFabricError } from "../../../base/errors/index.ts";
-import type { Problem } from "../../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
 import { count, shellWord, someOf } from "../../../base/text/index.ts";
-import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
+import type { Owners } from "../../../daemon/agent/index.ts";
 import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import {
@@ -190,11 +190,11 @@ export class ManagedNetworks {
   }
 
   /** The causes name other networks and containers of the engine, so a tenant learns only the effect. */
-  tenantProblems({ tenancy }: Owners): TenantEntry[] {
+  tenantProblems({ tenancy }: Owners): OwnedProblem[] {
     return this.#outcome.lacking.map((name) => ({
       tenant: tenancy.ofNetwork(name),
       code: "docker-network-missing",
-      name,
+      entry: name,
     }));
   }
 

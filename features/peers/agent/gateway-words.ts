@@ -1,8 +1,9 @@
 /** Describes a gateway for `heddle status`, and one of its peers for `heddle trace`. Pure. */
 
 import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import { ago, count, shellWord, someOf } from "../../../base/text/index.ts";
-import type { Owners, TenantEntry } from "../../../daemon/agent/index.ts";
+import type { Owners } from "../../../daemon/agent/index.ts";
 import type { GatewayState } from "../messages.ts";
 import { expiryMs } from "../peer.ts";
 import { sessionMs } from "../shown-peer.ts";
@@ -51,10 +52,14 @@ export function failingPeers(
   { tenancy }: Owners,
   served: Served | undefined,
   { problem, failures }: GatewayState,
-): TenantEntry[] {
+): OwnedProblem[] {
   return (served?.peers ?? [])
     .filter(({ id }) => problem !== undefined || failures[id] !== undefined)
-    .map(({ spec }) => ({ tenant: tenancy.ofNetwork(spec.network), code: "peers-failing", name: spec.name }));
+    .map(({ spec }) => ({
+      tenant: tenancy.ofNetwork(spec.network),
+      code: "peers-failing",
+      entry: spec.name,
+    }));
 }
 
 /** `fix` is present if the peer cannot exchange packets now. */

@@ -51,6 +51,14 @@ export const peersPart = serverPart({
     return {
       value: peers,
       operations: async () => (await import("./routes.ts")).peerOperations(peersOf),
+      tenantProblems: async () =>
+        (await (await peers()).specs())
+          .filter(({ via }) => !registry.isLive(via))
+          .map(({ name, network }) => ({
+            code: "gateway-down",
+            tenant: registry.tenancy.ofNetwork(network),
+            entry: name,
+          })),
       status() {
         const down = [...gateways.records.keys()]
           .map(decodeURIComponent)

@@ -81,7 +81,7 @@ export const policyPart = agentPart({
         policies.unreadable.map(({ name }) => ({
           tenant: tenancy.ofNetwork(name.split("/")[0]),
           code: "policy-unreadable",
-          name,
+          entry: name,
         })),
       status: () => policies.components(),
     };

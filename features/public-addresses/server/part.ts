@@ -11,6 +11,7 @@ import {
   parseIpWithPrefix,
   printIpRange,
 } from "../../../base/addr/index.ts";
+import type { TenantScope } from "../../../base/tenancy/index.ts";
 import { announcedShape, announcedShare } from "../../../daemon/process/index.ts";
 import {
   addressPart,
@@ -21,6 +22,7 @@ import {
   poolsPart,
   registryPart,
   serverPart,
+  serverWatchPart,
   storePart,
 } from "../../../daemon/server/index.ts";
 import { addressesInUse } from "../../../host/index.ts";
@@ -74,15 +76,15 @@ export const publicAddressesPart = serverPart({
   },
 });
 
-export interface FailingAddresses {
-  /** Returns the addresses with a lasting problem, according to the reports of these nodes. */
-  failing(nodes: ReadonlySet<string>): ReturnType<typeof listAnnouncements>;
-}
-
 export const announcementsPart = serverPart({
   name: "announcements",
-  needs: { catalog: registryPart, reports: nodeReportsPart, book: publicAddressesPart },
-  open({ clock }, { catalog: { registry }, reports, book }) {
+  needs: {
+    catalog: registryPart,
+    reports: nodeReportsPart,
+    watch: serverWatchPart,
+    book: publicAddressesPart,
+  },
+  open({ clock }, { catalog: { registry }, reports, watch, book }) {
     const list = () => announcementsOf(registry, reports);
     const releaseCluster = async (cluster: string) => {
       await registry.barrier();
@@ -92,8 +94,8 @@ export const announcementsPart = serverPart({
     let failingSinceMs = new Map<string, number>();
     const isLasting = (address: string) =>
       clock.monotonicMs() - (failingSinceMs.get(address) ?? Number.POSITIVE_INFINITY) >= unannouncedGraceMs;
-    const failing: FailingAddresses["failing"] = (nodes) =>
-      announcementsOf(registry, reports, nodes).filter(
+    const failing = ({ seesNode }: TenantScope) =>
+      announcementsOf(registry, reports, seesNode).filter(
         ({ address, problem }) => problem && isLasting(address),
       );
     const isUsed = () => book.families.length > 0 || book.owners("").length > 0;
@@ -106,7 +108,8 @@ export const announcementsPart = serverPart({
       });
     };
     return {
-      value: { failing },
+      tenantProblems: async (tenants) =>
+        (await import("./owned-problems.ts")).ownedProblems({ registry, book, watch, failing }, tenants),
       operations: async () =>
         (await import("./routes.ts")).publicAddressOperations(list, releaseCluster, endHold),
       status() {
@@ -185,12 +188,12 @@ function ownersOf({ publicAddresses }: RegistryReads): ReadonlyMap<Ip, string> {
   return new Map(held.map(([ip, { owner }]) => [ip, owner]));
 }
 
-function announcementsOf(registry: RegistryReads, reports: NodeReports, nodes?: ReadonlySet<string>) {
+function announcementsOf(registry: RegistryReads, reports: NodeReports, counts = (_node: string) => true) {
   const owners = ownersOf(registry);
   if (owners.size === 0) return [];
   const shares = registry.nodes().flatMap(({ name }) => {
     const share = reports.share(name, announcedShare, announcedShape);
-    return share?.isCurrent && nodes?.has(name) !== false ? [[name, share.value] as const] : [];
+    return share?.isCurrent && counts(name) ? [[name, share.value] as const] : [];
   });
   const healthyNodes = (owner: string, address: Ip) => {
     const name = serviceOfOwner(owner);

@@ -4,6 +4,7 @@
  * Always holds: WireGuard has a range among a peer's prefixes only while the packet filter guards that range. So a prefix is
  * added after the pass that has loaded its rules, and a route's rules go only after its prefix and its flows.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
 import {
@@ -16,6 +17,7 @@ import {
 } from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { forEachEvent } from "../../../base/defects/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import { isSocket, splitHostPort, type ViewHandle } from "../../../control/index.ts";
 import {
@@ -24,7 +26,6 @@ import {
   type FabricView,
   type NodeFacts,
   ServerAddresses,
-  type TenantEntry,
   writeJson,
 } from "../../../daemon/agent/index.ts";
 import { type HostUses, hostNameServers } from "../../../host/index.ts";
@@ -264,7 +265,7 @@ export class NodeRoutes {
     return states.length > 0 ? { routes: { exits, unserved } } : {};
   }
 
-  tenantProblems(): TenantEntry[] {
+  tenantProblems(): OwnedProblem[] {
     const used = this.#usedNetworks();
     const unserved = new Set(
       this.#states()
@@ -277,7 +278,7 @@ export class NodeRoutes {
         .map((network) => ({
           tenant: tenantOfNetwork(network),
           code: "route-without-gateway",
-          name: route.range,
+          entry: route.range,
         })),
     );
   }

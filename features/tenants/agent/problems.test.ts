@@ -100,7 +100,7 @@ test("a port with two owners does not name the other one", () => {
   const containers = [container("web", "physics")];
   expect(
     tenantPortConflicts(owners, { ofDocker: [port], ofOthers: [], endpoints: [], containers, listeners }),
-  ).toEqual([{ tenant: "physics", code: "port-published-twice", name: "80/tcp of container web" }]);
+  ).toEqual([{ tenant: "physics", code: "port-published-twice", entry: "80/tcp of container web" }]);
 });
 
 test("a gateway names the peers that fail", () => {
@@ -109,7 +109,7 @@ test("a gateway names the peers that fail", () => {
     spec: { name: `${network}-a`, network },
   }));
   expect(failingPeers(owners, { peers } as never, { failures: { physics: "no route" } } as never)).toEqual([
-    { tenant: "physics", code: "peers-failing", name: "physics-a" },
+    { tenant: "physics", code: "peers-failing", entry: "physics-a" },
   ]);
 });
 
@@ -120,6 +120,6 @@ test("a later loss of an address of another owner does not replace that of a ten
   report.noteMishap("container", "other", lookup);
   report.noteMishap("inside", "db", lookup, "genomics");
   expect(report.tenantProblems()).toEqual([
-    { tenant: "physics", code: "egress-names-failing", name: "a.example.org for web" },
+    { tenant: "physics", code: "egress-names-failing", entry: "a.example.org for web" },
   ]);
 });

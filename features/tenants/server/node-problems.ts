@@ -1,21 +1,32 @@
 /**
  * The problems that a tenant has on nodes: all those of its own machines, the faults of the operator's nodes that run its
- * containers or services, and those that these nodes have found with its entries. Pure.
+ * containers or services, and those that these nodes have found with its entries.
  *
  * Always holds: the machine of another tenant is neither read nor named.
  */
 import type * as z from "zod";
-import { type Advice, type ProblemCode, traitsOf } from "../../../base/problems/index.ts";
+import {
+  type Advice,
+  askOperator,
+  type Mention,
+  type OwnedProblem,
+  type ProblemCode,
+  traitsOf,
+} from "../../../base/problems/index.ts";
+import { type TenantScope, wordsForOwner } from "../../../base/tenancy/index.ts";
 import { compareText } from "../../../base/text/index.ts";
+import { poolCounts } from "../../../daemon/process/address-messages.ts";
 import { clockRow, nodeClockShape } from "../../../daemon/process/index.ts";
+import { type BlockClaim, ipamKeys } from "../../../ipam/index.ts";
+import { isInternal } from "../../../registry/index.ts";
+import { parseRecord, readAll } from "../../../store/index.ts";
 import { examineCertificates } from "../../fabric-status/certificates.ts";
 import { nodesNamed } from "../../fabric-status/findings.ts";
 import { type NodeSources, readNodeFacts } from "../../fabric-status/node-facts.ts";
 import type { NodeFacts } from "../../fabric-status/nodes.ts";
 import { withResumedPaths } from "../../fabric-status/paths.ts";
 import { entriesShare, problemsShare } from "../shapes.ts";
-import { aboutEntries, type Finding, forTeam, readsAllServices, readsNode } from "./findings.ts";
-import { askOperator, sightOf } from "./problem-table.ts";
+import type { TenantSources } from "./sources.ts";
 
 export interface ReportingNode extends NodeFacts {
   /** Undefined for a node of the operator. */
@@ -44,39 +55,72 @@ export function readNodes(sources: NodeSources): readonly ReportingNode[] {
 }
 
 /**
- * @param nodes those of the operator and of this tenant
- * @param used the names, in lower case, of the nodes with its containers or services
+ * Returns each tenant's nodes in lower case: those with its services, and those whose last report has its addresses. A server
+ * keeps reports only in memory, so the blocks in the store stand in for that of a node that went down before the server's start.
  */
+export async function usedNodes({
+  registry,
+  reports,
+  store,
+}: TenantSources): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
+  const { tenancy } = registry;
+  const poolsOf = (node: string) => reports.share(node, "addresses", poolCounts)?.value;
+  const isUnknown = (node: string) => !registry.isLive(node) && !poolsOf(node);
+  // The end of an ephemeral node is no problem, and is too common for a read of all blocks.
+  const needsBlocks = registry
+    .nodes()
+    .some(({ name, fabric }) => fabric && !fabric.isEphemeral && isUnknown(name));
+  const { items } = await readAll(store, needsBlocks ? [ipamKeys.blocks] : []);
+  const blocks = Map.groupBy(items.map(parseRecord<BlockClaim>), ({ node }) => node);
+  const used = new Map<string, Set<string>>();
+  for (const { name: node, fabric } of registry.nodes()) {
+    const pools = Object.entries(poolsOf(node) ?? {});
+    const held = (isUnknown(node) && blocks.get(node)) || [];
+    const tenants = [
+      ...registry.servicesOfNode(node).map((service) => !isInternal(service) && tenancy.ofName(service.name)),
+      ...pools.map(([pool, [inUse]]) => inUse > 0 && tenancy.ofAddress(pool.split("/")[0])),
+      ...held.map(({ network }) => tenancy.ofNetwork(network)),
+    ];
+    // The machine of a tenant could report the pools of another one.
+    for (const tenant of tenants)
+      if (tenant && (fabric?.tenant ?? tenant) === tenant)
+        used.set(tenant, (used.get(tenant) ?? new Set()).add(node.toLowerCase()));
+  }
+  return used;
+}
+
+/** @param nodes those of the operator and of this tenant */
 export function nodeProblems(
-  tenant: string,
+  { name: tenant, usesNode }: TenantScope,
   nodes: readonly ReportingNode[],
-  used: ReadonlySet<string>,
   nowMs: number,
-): Finding[][] {
-  const concerned = nodes.filter((node) => node.tenant === tenant || used.has(node.name.toLowerCase()));
-  const machines = concerned.filter((node) => node.tenant === tenant);
-  const shared = concerned.filter((node) => node.tenant === undefined);
-  const withServices = (finding: Finding) => ({
-    ...finding,
-    needs: [...(finding.needs ?? []), readsAllServices(tenant)],
-  });
+): OwnedProblem[][] {
+  const concerned = nodes.filter(({ name }) => usesNode(name));
+  const reported = nodes.flatMap((node) =>
+    reportedBy(node, tenant)
+      // The rows of a tenant's machine have these already.
+      .filter(({ code }) => node.tenant === undefined || code === undefined)
+      .flatMap((problem) => wordsForOwner(problem) ?? [])
+      .map((words) => ({ ...words, node: node.name })),
+  );
+  // A node's own words may name any service.
   return [
-    merged(shared.flatMap(faultsOf)),
+    merged(concerned.flatMap((node) => (node.tenant === undefined ? faultsOf(node) : []))),
     lostPaths(concerned),
-    merged(machines.flatMap((machine) => ofMachine(machine, nowMs))).map(withServices),
-    merged(nodes.flatMap((node) => reportedBy(node, tenant))).map(withServices),
+    merged(
+      concerned.flatMap((node) => (node.tenant === tenant ? ofMachine(node, nowMs) : [])),
+      "services",
+    ),
+    merged(reported, "services"),
   ];
 }
 
 /** Several nodes with the same words are one problem. */
-function merged(all: readonly OnNode[]): Finding[] {
+function merged(all: readonly OnNode[], ...further: readonly Mention[]): OwnedProblem[] {
   return [...Map.groupBy(all, ({ summary }) => summary)].map(([summary, alike]) => {
     const names = [...new Set(alike.map(({ node }) => node))];
-    return {
-      summary: `${nodesNamed(names)}: ${summary}`,
-      fix: alike[0]?.fix ?? "",
-      needs: names.map(readsNode),
-    };
+    const mentions = [...names.map((node) => ({ node })), ...further];
+    return { summary: `${nodesNamed(names)}: ${summary}`, fix: alike[0]?.fix ?? "", mentions };
   });
 }
 
@@ -97,31 +141,29 @@ function rowsOf({ status }: NodeFacts) {
 function isExplained(code: ProblemCode, node: ReportingNode): boolean {
   const causes = traitsOf(code).explainedBy ?? [];
   return rowsOf(node).some(
-    (row) => causes.includes(row.code) && (node.tenant !== undefined || sightOf(row.code).kind === "node"),
+    (row) => causes.includes(row.code) && (node.tenant !== undefined || traitsOf(row.code).effect),
   );
 }
 
 function faultsOf(node: ReportingNode): OnNode[] {
   return [...absenceOf(node), ...rowsOf(node).map(({ code }) => code)].flatMap((code) => {
-    const sight = sightOf(code);
-    if (sight.kind !== "node" || isExplained(code, node)) return [];
-    return { node: node.name, summary: sight.summary, fix: askOperator };
+    const summary = traitsOf(code).effect;
+    return summary && !isExplained(code, node) ? { node: node.name, summary, fix: askOperator } : [];
   });
 }
 
-function lostPaths(nodes: readonly ReportingNode[]): Finding[] {
+function lostPaths(nodes: readonly ReportingNode[]): OwnedProblem[] {
   const live = new Map(nodes.flatMap((node) => (node.isLive ? [[node.name, node] as const] : [])));
-  const found = new Map<string, Finding>();
+  const found = new Map<string, OwnedProblem & Advice>();
   for (const from of live.values())
     for (const path of from.status?.paths?.failing ?? []) {
       const to = live.get(path.node);
       const code = path.cause === "size" ? "path-mtu" : "path-silent";
-      const sight = sightOf(code);
-      if (!to || sight.kind !== "node" || [from, to].some((end) => isExplained(code, end))) continue;
+      if (!to || [from, to].some((end) => isExplained(code, end))) continue;
       const ends = [from.name, to.name].toSorted();
-      const summary = `nodes ${ends.join(" and ")}: ${sight.summary}`;
+      const summary = `nodes ${ends.join(" and ")}: ${traitsOf(code).effect}`;
       const fix = from.tenant === undefined ? found.get(summary)?.fix : onMachine(path.fix);
-      found.set(summary, { summary, fix: fix ?? askOperator, needs: ends.map(readsNode) });
+      found.set(summary, { summary, fix: fix ?? askOperator, mentions: ends.map((node) => ({ node })) });
     }
   return [...found.values()];
 }
@@ -133,12 +175,10 @@ function onMachine(fix: string): string {
 /** The team is root on its machine, and can read the same words there. */
 function ofMachine(machine: ReportingNode, nowMs: number): OnNode[] {
   const { name: node, status } = machine;
-  const absent = absenceOf(machine).flatMap((code) => {
-    const sight = sightOf(code);
-    const fix =
-      "start the machine or its agent, or run `heddle status` there; if it is gone, tell the operator";
-    return sight.kind === "node" ? { summary: sight.summary, fix } : [];
-  });
+  const absent = absenceOf(machine).map((code) => ({
+    summary: `${traitsOf(code).effect}`,
+    fix: "start the machine or its agent, or run `heddle status` there; if it is gone, tell the operator",
+  }));
   const rows = rowsOf(machine)
     .filter(({ code }) => !isExplained(code, machine))
     .map(({ name, summary, fix }) => ({ summary: `${name}: ${summary}`, fix: onMachine(fix) }));
@@ -162,14 +202,11 @@ function timeProblems(machine: ReportingNode, expiresAtMs: number | undefined, n
   return problems.map(({ summary, fix }) => ({ summary, fix }));
 }
 
-function reportedBy(node: ReportingNode, tenant: string): OnNode[] {
+/** Returns the problems that the node has found with the tenant's entries. */
+export function reportedBy(node: ReportingNode, tenant: string): OwnedProblem[] {
   const own = <T>(share: Record<string, T[]> = {}) => (Object.hasOwn(share, tenant) && share[tenant]) || [];
-  const texts = own(node.share("tenant-problems", problemsShare));
-  const entries = own(node.share("tenant-entries", entriesShare));
-  // The rows of a tenant's machine have these already.
-  const isNew = ({ code }: { readonly code?: string }) => node.tenant === undefined || code === undefined;
   return [
-    ...texts.filter(isNew).flatMap(({ code, ...advice }) => (code ? forTeam({ code, ...advice }) : advice)),
-    ...entries.filter(isNew).flatMap(({ code, names }) => aboutEntries(code, names)),
-  ].map((advice) => ({ ...advice, node: node.name }));
+    ...own(node.share("tenant-problems", problemsShare)),
+    ...own(node.share("tenant-entries", entriesShare)).map(({ code, names }) => ({ code, entry: names })),
+  ];
 }

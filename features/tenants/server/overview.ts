@@ -3,13 +3,14 @@
  * sentence is built from the tenant's own records, and names nothing of the others.
  */
 import type { CountedPool } from "../../../api/index.ts";
-import type { Advice } from "../../../base/problems/index.ts";
+import type { Advice, OwnedProblem } from "../../../base/problems/index.ts";
 import {
   type QuotaName,
   quotaNames,
   quotaOf,
   type TenantNames,
   type TenantRecord,
+  type TenantScope,
   tenantOfName,
   tenantQuotas,
 } from "../../../base/tenancy/index.ts";
@@ -22,11 +23,11 @@ import {
   serviceOfOwner,
   tenantTokensMax,
 } from "../../../registry/index.ts";
+import { examinePools } from "../../fabric-status/pools.ts";
 import { portsShare, type Tenant } from "../shapes.ts";
-import { entryProblems, fullPools, readEntries } from "./entry-problems.ts";
-import { shownTo } from "./findings.ts";
 import { type HoldingKind, readHoldings } from "./holdings.ts";
-import { nodeProblems, readNodes } from "./node-problems.ts";
+import { nodeProblems, type ReportingNode, readNodes, reportedBy, usedNodes } from "./node-problems.ts";
+import { ownedBy, shownTo } from "./problem-filter.ts";
 import type { TenantSources } from "./sources.ts";
 import { countedTokens } from "./tokens.ts";
 
@@ -47,10 +48,18 @@ export async function overviewOf(
   }));
   const ofNodes = nodeReports(sources);
   const publicServices = servicesWithPublicAddress(sources, names);
-  const entries = await readEntries(sources);
+  const used = await usedNodes(sources);
+  const ownerOf = (node: string) => registry.node(node)?.fabric?.tenant;
+  const scopes = records.map((record): TenantRecord & TenantScope => ({
+    ...record,
+    seesNode: (node) => (ownerOf(node) ?? record.name) === record.name,
+    usesNode: (node) =>
+      ownerOf(node) === record.name || used.get(record.name)?.has(node.toLowerCase()) === true,
+  }));
+  const owned = Map.groupBy(await sources.problems(scopes), ({ tenant }) => tenant);
   const allNodes = readNodes(sources);
   const overview: Tenant[] = [];
-  for (const record of records) {
+  for (const record of scopes) {
     const { name, createdAtMs } = record;
     const held = (matches: (kind: (typeof kinds)[number]) => boolean) =>
       kinds.find(matches)?.byTenant.get(name) ?? [];
@@ -80,19 +89,24 @@ export async function overviewOf(
       })),
     );
     const nodes = allNodes.filter(({ tenant = name }) => tenant === name);
-    const facts = { name, createdAtMs, nodes };
-    const problems = shownTo(rights, [
+    // With `heddle up`, the node also reports the limited clients of the server in its process.
+    const reported = nodes.flatMap((node) => reportedBy(node, name));
+    const ofServer = (owned.get(name) ?? []).filter(
+      ({ code, entry }) =>
+        !entry || !reported.some((each) => each.code === code && each.entry?.includes(entry)),
+    );
+    const problems = shownTo(rights, name, [
       missingParts(name, networks.length, tokens),
       manyLogins(tokens),
-      ...nodeProblems(name, nodes, entries.used.get(name) ?? new Set(), clock.wallMs()),
+      ...nodeProblems(record, nodes, clock.wallMs()),
       networks.flatMap(({ name: network, pools }) =>
-        byFamily(pools).flatMap((family) => {
-          const full = fullPools(network, family.pools, facts);
+        byFamily(pools).flatMap((family): OwnedProblem[] => {
+          const full = fullPools(network, family.pools, nodes);
           return full.length > 0 ? full : nearlyFull(network, family);
         }),
       ),
       quotaNames.flatMap((quota) => nearQuota(name, quota, quotas[quota])),
-      ...entryProblems(sources, entries, facts),
+      ...ownedBy(record, registry.tenancy, ofServer),
     ]);
     overview.push({
       name,
@@ -164,6 +178,21 @@ function nearQuota(tenant: string, quota: QuotaName, { used, max }: Tenant["quot
       fix: `remove some, or ask the operator for \`heddle tenant update ${shellWord(tenant)} --quota ${shellWord(flag)}=N\``,
     },
   ];
+}
+
+/** Returns a problem if the pools of one family are full, or if a node gets no block of them. */
+function fullPools(
+  network: string,
+  pools: readonly CountedPool[],
+  nodes: readonly ReportingNode[],
+): OwnedProblem[] {
+  const short = nodes.filter(({ status }) => status?.shortages?.some((each) => each.network === network));
+  return examinePools(pools, nodes).problems.map(({ code, summary }) => ({
+    code,
+    summary,
+    fix: `stop containers, or ask the operator for \`heddle network update ${shellWord(network)} --pool CIDR\``,
+    mentions: short.map(({ name }) => ({ node: name })),
+  }));
 }
 
 function nearlyFull(network: string, { used, size }: { used: number; size: number }): Advice[] {

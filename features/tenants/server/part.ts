@@ -5,22 +5,20 @@ import { quotaNames, tenantQuotas } from "../../../base/tenancy/index.ts";
 import { count, shellWord } from "../../../base/text/index.ts";
 import {
   backendsPart,
-  federationPart,
   issuerPart,
   nodeReportsPart,
   serverPart,
   serverWatchPart,
   storePart,
-  tokensPart,
 } from "../../../daemon/server/index.ts";
 import { tenantTokenProblems } from "../../../registry/index.ts";
 import type { Compare } from "../../../store/index.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
-import { announcementsPart, publicAddressesPart } from "../../public-addresses/server/part.ts";
+import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import type { Tenant } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
-import type { DeclaredSets } from "./sources.ts";
+import type { DeclaredSets, TenantSources } from "./sources.ts";
 import type { TenantTokens } from "./tokens.ts";
 
 declare module "../../../daemon/server/index.ts" {
@@ -56,10 +54,7 @@ export const tenantsPart = serverPart({
     policies: policyPart,
     peers: peersPart,
     publicAddresses: publicAddressesPart,
-    announcements: announcementsPart,
     watch: serverWatchPart,
-    federation: federationPart,
-    templates: tokensPart,
   },
   open({ options, clock, parts }, { storage: { store }, api, authority: { issuer }, ...others }) {
     const { registry, acl } = api;
@@ -67,6 +62,19 @@ export const tenantsPart = serverPart({
     const sets = () => parts.hooks.find((hooks) => hooks.declaredSets)?.declaredSets;
     const admit = (action: string) =>
       Promise.all(parts.hooks.flatMap((hooks) => hooks.admitTenant?.(action) ?? []));
+    const problems: TenantSources["problems"] = async (tenants) =>
+      (await Promise.all(parts.hooks.map(async (hooks) => hooks.tenantProblems?.(tenants) ?? []))).flat();
+    const ofPolicies = () =>
+      [...registry.tenancy.tenants.keys()].flatMap((tenant) =>
+        tenantTokenProblems(registry.acl, tenant).map(
+          (words): Problem => ({
+            code: "tenant-policy-without-effect",
+            ...words,
+            tenant,
+            mentions: ["tokens"],
+          }),
+        ),
+      );
     let opened: Promise<TenantDirectory> | undefined;
     const directory = () =>
       (opened ??= import("./directory.ts").then(
@@ -77,6 +85,7 @@ export const tenantsPart = serverPart({
             issuer,
             sets,
             admit,
+            problems,
             store,
             clock,
             httpsPort,
@@ -94,19 +103,15 @@ export const tenantsPart = serverPart({
           apply: async () => (await import("./open-routers.ts")).closeOpenRouters(api).apply(),
         },
       ],
+      tenantProblems: ofPolicies,
       status() {
         const { tenants, lost } = registry.tenancy;
-        const ofPolicies = [...tenants.keys()]
-          .flatMap((name) => tenantTokenProblems(registry.acl, name))
-          .map((advice): Problem => ({ code: "tenant-policy-without-effect", ...advice }));
-        const problems = [
+        const found = [
           ...(acl?.defaultPolicy === "deny" ? [] : [withoutAcls]),
           ...lost.map(lostTenant),
-          ...ofPolicies,
+          ...ofPolicies(),
         ];
-        return tenants.size === 0
-          ? []
-          : [statusRow("tenants", problems, { ok: count(tenants.size, "tenant") })];
+        return tenants.size === 0 ? [] : [statusRow("tenants", found, { ok: count(tenants.size, "tenant") })];
       },
       async metrics() {
         // Without its store, a server must still deliver the metrics that say so.

@@ -1,27 +1,26 @@
 /** `heddle tenant show` as a team's status. In every test, the second tenant must see nothing. */
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { statusRow } from "../../../api/index.ts";
 import { parseIp } from "../../../base/addr/index.ts";
 import { systemClock as clock } from "../../../base/clock/index.ts";
-import { problemCodes } from "../../../base/problems/index.ts";
+import { type OwnedProblem, problemCodes, traitsOf } from "../../../base/problems/index.ts";
 import { noteLimited } from "../../../base/queue/index.ts";
+import { ephemeralTokensPrefix } from "../../../control/index.ts";
 import { sharesOf } from "../../../daemon/agent/tenants/tenant-report.ts";
-import {
-  federationPart,
-  issuerPart,
-  nodeReportsPart,
-  serverWatchPart,
-} from "../../../daemon/server/index.ts";
+import { federationPart, nodeReportsPart, serverWatchPart } from "../../../daemon/server/index.ts";
 import { ShutOutNodes } from "../../../daemon/server/shut-out-nodes.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
+import { gateway4 } from "../../../overlay/index.ts";
 import { serviceOwner } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
 import { peersPart } from "../../peers/server/part.ts";
-import { announcementsPart, publicAddressesPart } from "../../public-addresses/server/part.ts";
+import { ownedProblems } from "../../public-addresses/server/owned-problems.ts";
+import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import { reportWrite } from "../../sets/records.ts";
 import type { Tenant } from "../shapes.ts";
-import { sightOf } from "./problem-table.ts";
 
 const dayMs = 24 * 3600_000;
 const row = (code: string, summary = "secret of the operator") => ({
@@ -106,13 +105,13 @@ test("a node that was down before the server's start concerns the tenants whose 
   expect(await shown()).toEqual([expect.stringMatching(/^node h2: the agent is down/)]);
 });
 
-test("no row of an operator's node shows its words, and only the table's codes show a sentence", async () => {
+test("no row of an operator's node shows its words, and only a declared effect shows a sentence", async () => {
   const { reports, shown } = await open();
-  for (const code of [...problemCodes, "of-a-later-release", "constructor"]) {
+  for (const code of [...problemCodes(), "of-a-later-release", "constructor"]) {
     for (const node of ["h1", "h2"]) reports.set(node, { status: { rows: [row(code)] } });
-    const sight = sightOf(code);
-    const isShown = sight.kind === "node" && !code.startsWith("path-");
-    expect(await shown(), code).toEqual(isShown ? [`node h1: ${sight.summary}`] : []);
+    const { effect } = traitsOf(code);
+    const isShown = effect !== undefined && !code.startsWith("path-");
+    expect(await shown(), code).toEqual(isShown ? [`node h1: ${effect}`] : []);
   }
 });
 
@@ -137,7 +136,7 @@ test("a tenant's machine shows all its problems once, and says nothing about ano
   const found = ["physics", "genomics"].map((tenant) => ({
     tenant,
     code: "port-published-twice" as const,
-    name: "80",
+    entry: "80",
   }));
   reports.set("p1", {
     ...sharesOf([...found, { tenant: "genomics", summary: "forged", fix: "" }]),
@@ -168,12 +167,12 @@ test("a machine does not become a node of another tenant by reporting that tenan
   expect(await shown()).toEqual([expect.stringMatching(/^checks of node p1 are critical/)]);
 });
 
-test("the entries that nodes report get the table's sentence, and equal ones are one problem", async () => {
+test("the entries that nodes report get the declared sentence, and equal ones are one problem", async () => {
   const { reports, shown } = await open();
-  for (const code of problemCodes) {
-    const sight = sightOf(code);
-    for (const node of ["h1", "h2"]) reports.set(node, sharesOf([{ tenant: "physics", code, name: "web" }]));
-    const summary = sight.kind === "own" && sight.summary?.("web");
+  for (const code of problemCodes()) {
+    for (const node of ["h1", "h2"])
+      reports.set(node, { "tenant-entries": { physics: [{ code, names: "web" }] } });
+    const summary = traitsOf(code).forOwner?.summary?.("web");
     expect(await shown(), code).toEqual(summary ? [`nodes h1, h2: ${summary}`] : []);
   }
 });
@@ -184,7 +183,7 @@ test("a node's own words get a fix for the team, and those without a code stay",
   reports.set("h1", sharesOf([{ tenant: "physics", code: "docker-other-resolver", ...advice }]));
   reports.set("h2", { "tenant-problems": { physics: [{ ...advice, summary: "old" }] } });
   expect(await of(physics, "physics")).toEqual([
-    { summary: "node h1: web lacks names", fix: expect.stringContaining("--dns 169.254.1.1") },
+    { summary: "node h1: web lacks names", fix: expect.stringContaining(`--dns ${gateway4}`) },
     { summary: "node h2: old", fix: "restart Docker" },
   ]);
 });
@@ -229,13 +228,14 @@ test("a set that is not restored, or whose token ends, is a problem", async () =
 });
 
 test("the tenant sees its join tokens that end, and its machines that are shut out", async () => {
-  const { parts, shown } = await open();
+  const { parts, store, shown } = await open();
   const token = { id: "t1", ephemeral: true, createdAtMs: 0, expiresAtMs: Date.now() + dayMs, usesLeft: 9 };
   const tokens = [
     { ...token, tenant: "physics" },
     { ...token, id: "secret" },
+    { ...token, id: "ended", tenant: "physics", expiresAtMs: Date.now() - 1 },
   ];
-  vi.spyOn(parts.get(issuerPart).issuer.tokens, "list").mockResolvedValue(tokens as never);
+  await store.txn({ success: tokens.map((each) => putRecord(ephemeralTokensPrefix + each.id, each)) });
   let nowMs = 0;
   const shutOut = new ShutOutNodes({ ...clock, monotonicMs: () => nowMs }, () => false);
   for (nowMs of [0, 20_000])
@@ -249,7 +249,7 @@ test("the tenant sees its join tokens that end, and its machines that are shut o
 });
 
 test("the tenant sees its failover targets, its peers without a gateway, and its public addresses", async () => {
-  const { parts, shown, down, register } = await open();
+  const { parts, registry, shown, down, register } = await open();
   vi.spyOn(parts.get(federationPart), "skippedTargets").mockReturnValue(["secret: x", "physics-web: dc9"]);
   const peers = [
     { name: "physics-ann", network: "physics", via: "h2" },
@@ -262,19 +262,100 @@ test("the tenant sees its failover targets, its peers without a gateway, and its
   const owner = serviceOwner("physics-web");
   const book = parts.get(publicAddressesPart);
   vi.spyOn(book, "refusals", "get").mockReturnValue(new Map([[owner, { summary: "secret" }]]));
-  vi.spyOn(parts.get(announcementsPart), "failing").mockReturnValue(
+  expect(await shown()).toEqual([
+    "service physics-web is refused a public address",
+    "the metadata heddle-failover names an unknown target (physics-web: dc9)",
+    expect.stringMatching(/^the gateway of peer physics-ann is down/),
+  ]);
+  const failing = () =>
     [owner, serviceOwner("secret")].map((each) => ({
       address: parseIp("192.0.2.9"),
       owner: each,
       announcers: [],
-    })),
-  );
-  expect(await shown()).toEqual([
-    "the metadata heddle-failover names an unknown target (physics-web: dc9)",
-    "service physics-web is refused a public address",
-    "the public address 192.0.2.9 of service physics-web is not announced",
-    expect.stringMatching(/^the gateway of peer physics-ann is down/),
+    }));
+  const scope = { name: "physics", createdAtMs: 0, seesNode: () => true, usesNode: () => true };
+  expect(
+    ownedProblems({ registry, book, watch: parts.get(serverWatchPart), failing }, [scope]),
+  ).toMatchObject([
+    { tenant: "physics", summary: "service physics-web is refused a public address" },
+    { tenant: "physics", summary: "the public address 192.0.2.9 of service physics-web is not announced" },
   ]);
+});
+
+test("a new part's problem reaches its owner, and the operator's status does not show the owner", async () => {
+  const { parts, shown } = await open();
+  const problem = { code: "peers-failing", summary: "secret", fix: "secret" } as const;
+  const owned = { ...problem, tenant: "physics", entry: "physics-ann" };
+  parts.hooks.push({ tenantProblems: () => [owned, problem] });
+  expect(await shown()).toEqual(["peer physics-ann cannot connect"]);
+  expect(statusRow("peers", [owned]).problems).toEqual([problem]);
+});
+
+test("whatever the others have or report, a tenant's view stays the same, and has none of their names or addresses", async () => {
+  const { parts, reports, down, register, of, physics } = await open();
+  await register("h1", {}, "warning");
+  const sinceMs = Date.now() + 1;
+  const foreign = fc.constantFrom("genomics-web", "genomics", "10.61.0.5", "g1", "secret", "10.9.0.5");
+  const code = fc.constantFrom(...problemCodes());
+  const found = (tenant: fc.Arbitrary<string | undefined>, text: fc.Arbitrary<string>) =>
+    fc.array(
+      fc.record(
+        { tenant, code, summary: text, fix: text, entry: text },
+        { requiredKeys: ["tenant", "summary", "fix"] },
+      ),
+      { maxLength: 30 },
+    ) as fc.Arbitrary<OwnedProblem[]>;
+  const own = found(fc.constant("physics"), fc.constantFrom("physics-web", "10.60.0.5"));
+  const ofOthers = found(fc.constantFrom("genomics", undefined), foreign);
+  const ofTenant = found(fc.constant("physics"), foreign);
+  const rows = fc.array(fc.tuple(code, foreign).map(([each, text]) => row(each, text)));
+  let ofServer: readonly OwnedProblem[] = [];
+  parts.hooks.push({ tenantProblems: () => ofServer });
+  const inputs = fc.record({ own, ofOthers, forged: ofTenant, rows, ofH1: rows, isDown: fc.boolean() });
+  await fc.assert(
+    fc.asyncProperty(inputs, async ({ own, ofOthers, forged, rows, ofH1, isDown }) => {
+      const withoutWords = ofH1.map(({ code }) => row(code, ""));
+      const lostNames = [{ name: "physics-db", sinceMs }];
+      reports.clear();
+      down.clear();
+      reports.set("h1", { ...sharesOf(own), lostNames, status: { rows: withoutWords } });
+      ofServer = own;
+      const alone = await of(physics, "physics");
+
+      // A finder errs: it gives the tenant a problem that tells of another's service or machine.
+      const mistaken = forged.map((each, at) => ({
+        ...each,
+        mentions: [at % 2 ? { node: "g1" } : { service: "genomics-web" }],
+      }));
+      // The words beside an entry are the operator's.
+      const worded = own.map((each) =>
+        each.entry === undefined ? each : { ...each, summary: "secret", fix: "secret" },
+      );
+      ofServer = [...ofOthers, ...mistaken, ...worded];
+      const lost = [...lostNames, { name: "genomics-db", sinceMs }];
+      const { paths } = losing("h1", "h3", "g1").status;
+      reports.set("h1", {
+        ...sharesOf([...ofOthers, ...worded]),
+        lostNames: lost,
+        status: { rows: ofH1, paths: losing("h3", "g1").status.paths },
+      });
+      reports.set("h3", { ...sharesOf(ofOthers), status: { rows, paths } });
+      const shortages = [{ network: "physics", pools: ["10.60.0.0/16"] }];
+      const addresses = { "10.60.0.0/16": [1, 0] };
+      reports.set("g1", {
+        ...sharesOf(forged),
+        lostNames: lost,
+        addresses,
+        status: { rows, paths, shortages },
+      });
+      if (isDown) down.add("h3").add("g1");
+      const beside = await of(physics, "physics");
+
+      expect(alone.length).toBeGreaterThan(1);
+      expect(beside).toEqual(alone);
+      expect(JSON.stringify(beside)).not.toMatch(/genomics|10\.61\.|10\.9\.|g1|h3|secret/);
+    }),
+  );
 });
 
 test("a restricted token learns only that problems are hidden", async () => {

@@ -1,12 +1,12 @@
-/** docs/reference/errors.md: the comments of `base/errors/codes/`, with the statuses that the product gives each code. */
-import { readFileSync } from "node:fs";
-import { join, relative } from "node:path";
+/** docs/reference/errors.md: the comments of the declared errors, with the statuses that the product gives each code. */
+import { relative } from "node:path";
 import { httpStatusOf } from "../../../api/http/error-status.ts";
-import { type ErrorCode, errorCodes, FabricError } from "../../../base/errors/index.ts";
+import { type ErrorCode, FabricError } from "../../../base/errors/index.ts";
 import { exitStatusOf } from "../../../cli/exit.ts";
 import { cniErrorNumbers } from "../../../plugins/cni/answer.ts";
 import { failureAnswer } from "../../../plugins/cni/failure.ts";
-import { projectRoot } from "../../rules/source-files.ts";
+import "../../declared-features.ts";
+import { type DeclaredCode, declaredCodes } from "../declared-codes.ts";
 import { document, table } from "../markdown.ts";
 
 const cniMeanings: Readonly<Record<keyof typeof cniErrorNumbers, string>> = {
@@ -30,11 +30,15 @@ const cniMeanings: Readonly<Record<keyof typeof cniErrorNumbers, string>> = {
 };
 
 export function page(): string {
-  const byModule = Map.groupBy(errorCodes, (code) => code.slice(0, code.indexOf("_")).toLowerCase());
-  return document("Errors", "`base/errors/codes/`", [
+  const byModule = Map.groupBy(declaredCodes("errors"), ({ code }) =>
+    code.slice(0, code.indexOf("_")).toLowerCase(),
+  );
+  return document("Errors", "`base/errors/codes/` and `features/*/declared.ts`", [
     "Every error has a code. Its message names the operation, the cause and what to do. Commands print the code after the message, or as a field with `--json`. The routes under `/v1/heddle/` return it in the response body; Consul's routes return only the message.",
     "Unless an entry says otherwise, an HTTP response with this error has status 500, a command exits with status 1, and the CNI plugin returns [number](#cni-error-numbers) 100. [limits.md](limits.md) has the values of the limits.",
-    ...[...byModule].flatMap(([module, codes]) => moduleSection(module, codes)),
+    ...[...byModule]
+      .toSorted(([a], [b]) => (a < b ? -1 : 1))
+      .flatMap(([module, codes]) => moduleSection(module, codes)),
     "## CNI error numbers",
     "The container runtime receives an error number of the CNI specification, and the code in `details`. Numbers from 100 are Heddle's own.",
     table(
@@ -47,23 +51,15 @@ export function page(): string {
   ]);
 }
 
-/** A code must be declared in the file that its first word names. */
-function moduleSection(module: string, codes: readonly ErrorCode[]): string[] {
-  const path = `base/errors/codes/${module}.ts`;
-  const source = readFileSync(join(projectRoot, path), "utf8");
-  const comments = new Map(
-    [...source.matchAll(/\/\*\*(.*?)\*\/\s*(?:"(\w+)",|export)/gs)].map(([, text = "", code = "header"]) => [
-      code,
-      markdownOf(text),
-    ]),
-  );
+/** The first word of a code names its section, whose header is the first one that such a code has. */
+function moduleSection(module: string, codes: readonly DeclaredCode[]): string[] {
   return [
     `## ${module}`,
-    comments.get("header") ?? "",
-    ...codes.flatMap((code) => {
-      const [cause, fix] = comments.get(code)?.split(/\sFix: /) ?? [];
+    markdownOf(codes.find(({ header }) => header)?.header ?? ""),
+    ...codes.flatMap(({ code, comment, path }) => {
+      const [cause, fix] = markdownOf(comment).split(/\sFix: /);
       if (!cause || !fix) throw new Error(`${path}: give ${code} a comment with its cause and "Fix: …"`);
-      return [`### ${code}`, cause.trim(), `**Fix:** ${fix}`, statusesOf(code)];
+      return [`### ${code}`, cause.trim(), `**Fix:** ${fix}`, statusesOf(code as ErrorCode)];
     }),
   ];
 }

@@ -1,38 +1,40 @@
-/** docs/reference/problems.md: the comments of `base/problems/codes/`, with the traits of each code. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** docs/reference/problems.md: the comments of the declared problems, with the traits of each code. */
 import { traitsOf } from "../../../base/problems/index.ts";
-import { sightOf } from "../../../features/tenants/server/problem-table.ts";
-import { projectRoot } from "../../rules/source-files.ts";
+import "../../declared-features.ts";
+import { type DeclaredCode, declaredCodes } from "../declared-codes.ts";
 import { document, table } from "../markdown.ts";
 
 const sections = { servers: "Servers", nodes: "Nodes", host: "Hosts", processes: "Processes" };
 
 export function page(): string {
-  return document("Problems", "`base/problems/codes/`", [
+  const all = declaredCodes("problems");
+  const below = (start: string) => all.filter(({ path }) => path.startsWith(start));
+  return document("Problems", "`base/problems/codes/` and `features/*/declared.ts`", [
     "Each problem in the JSON of `heddle status` and `heddle status --fabric` has one of these codes. Programs should read the code, because the words of `summary` and `fix` can change. A later release may add codes.",
     'One cause is one problem: while a machine has a problem of the column "explained by", `heddle status --fabric` leaves out its consequence there.',
     "The last column says what [`heddle tenant show`](status.md#problems-of-a-tenant) lists if a server or a node of the operator has the problem: nothing, the tenant's own entries that have it, or a fixed sentence if that node runs containers or services of the tenant. A tenant sees the problems of its own machines in full.",
-    ...Object.entries(sections).flatMap(([file, title]) => section(file, title)),
+    ...Object.entries(sections).flatMap(([file, title]) => {
+      const codes = below(`base/problems/codes/${file}.ts`);
+      return [`## ${title}`, codes[0]?.header.trim() ?? "", tableOf(codes)];
+    }),
+    "## Features",
+    "The problems of single features, such as Docker, policies and routes, and those that only `heddle status --fabric` finds.",
+    tableOf(below("features/")),
   ]);
 }
 
-function section(file: string, title: string): string[] {
-  const source = readFileSync(join(projectRoot, `base/problems/codes/${file}.ts`), "utf8");
-  const [, header = "", declarations = ""] = /\/\*\* ([^\n]*) \*\/\nexport const(.*)/s.exec(source) ?? [];
-  const rows = [
-    ...declarations.matchAll(/(?:\/\*\*([^/]*(?:[^*]\/[^/]*)*?)\*\/\s*)?^ {2}"?([\w-]+)"?: \{/gm),
-  ].map(([, comment, code = ""]) => {
-    if (!comment) throw new Error(`base/problems/codes/${file}.ts: give ${code} a comment`);
-    const causes = traitsOf(code).explainedBy ?? [];
+function tableOf(codes: readonly DeclaredCode[]): string {
+  const rows = codes.map(({ code, comment, path }) => {
+    if (!comment) throw new Error(`${path}: give ${code} a comment`);
+    const { explainedBy = [], effect, forOwner } = traitsOf(code);
+    const sights = [...(effect ? [`"${effect}"`] : []), ...(forOwner ? ["its own entries"] : [])];
     const meaning = comment.replace(/\s*\n *\*?/g, "").trim();
-    return [`\`${code}\``, meaning, causes.map((cause) => `\`${cause}\``).join(", "), forTenants(code)];
+    return [
+      `\`${code}\``,
+      meaning,
+      explainedBy.map((cause) => `\`${cause}\``).join(", "),
+      sights.join(", ") || "nothing",
+    ];
   });
-  return [`## ${title}`, header, table(["code", "meaning", "explained by", "a tenant sees"], rows)];
-}
-
-function forTenants(code: string): string {
-  const sight = sightOf(code);
-  if (sight.kind === "node") return `"${sight.summary}"`;
-  return sight.kind === "own" ? "its own entries" : "nothing";
+  return table(["code", "meaning", "explained by", "a tenant sees"], rows);
 }

@@ -1,0 +1,9 @@
+/** The declarations of BGP. */
+import type { ProblemDeclarations } from "../../base/problems/index.ts";
+
+export const declared = {
+  problems: {
+    /** BIRD does not run, or refuses its configuration. */
+    "bgp-failing": { effect: "some routes are not exchanged by BGP, so containers may be unreachable" },
+  } satisfies ProblemDeclarations,
+};

@@ -1,0 +1,104 @@
+/**
+ * Examines the checks, the services and the lost names of each tenant on their own, so that no sentence and no count depends on
+ * another owner.
+ *
+ * Cost: one pass over the services, the failing checks and the nodes for all tenants together.
+ */
+import type { OwnedProblem } from "../../base/problems/index.ts";
+import type { TenantScope } from "../../base/tenancy/index.ts";
+import { shownName } from "../../base/text/index.ts";
+import { lostNamesShape, lostNamesShare } from "../../daemon/process/index.ts";
+import {
+  allRights,
+  type CheckEntry,
+  livenessCheckId,
+  NetworkReach,
+  routerConflicts,
+  splitServices,
+} from "../../registry/index.ts";
+import { failingChecks, readCheckFacts } from "./checks.ts";
+import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
+import type { FabricObserverOptions } from "./observer.ts";
+import { splitServiceProblems } from "./split-services.ts";
+
+/** @throws STORE_UNAVAILABLE */
+export async function ownedProblems(
+  { registry, reports, fabric }: Pick<FabricObserverOptions, "registry" | "reports" | "fabric">,
+  tenants: readonly TenantScope[],
+): Promise<OwnedProblem[]> {
+  const { tenancy } = registry;
+  const networks = Map.groupBy(await fabric.networks(), ({ name }) => tenancy.ofNetwork(name));
+  const services = Map.groupBy(registry.serviceNames(), ([name]) => tenancy.ofName(name));
+  const failing = failingChecks(readCheckFacts(registry));
+  const checks = Map.groupBy(failing, ({ serviceName }) => tenancy.ofName(serviceName));
+  // The warning of an operator's node does a tenant no harm.
+  const ofNodes = failing.filter(
+    ({ id, node, serviceId, status }) =>
+      serviceId === "" &&
+      id !== livenessCheckId &&
+      (status === "critical" || registry.node(node)?.fabric?.tenant),
+  );
+  const witnesses = registry.nodes().flatMap(({ name: node }) => {
+    const share = reports.share(node, lostNamesShare, lostNamesShape);
+    return share?.isCurrent ? share.value.map((each) => ({ ...each, node })) : [];
+  });
+  const lost = Map.groupBy(witnesses, ({ name, network }) =>
+    network === undefined ? tenancy.ofName(name) : tenancy.ofNetwork(network),
+  );
+  return tenants.flatMap(({ name: tenant, createdAtMs, seesNode, usesNode }) => {
+    const catalog = {
+      serviceNames: () => new Map(services.get(tenant)),
+      service: (name: string) => registry.service(name),
+    };
+    const split = splitServices(catalog, new NetworkReach(networks.get(tenant) ?? []));
+    const found: OwnedProblem[] = [
+      ...checkProblems([...(checks.get(tenant) ?? []), ...ofNodes].filter(({ node }) => usesNode(node))),
+      ...lostNames(
+        (lost.get(tenant) ?? []).filter(({ node, sinceMs }) => seesNode(node) && sinceMs >= createdAtMs),
+      ),
+      ...splitServiceProblems(split, allRights).map((each) => ({
+        ...each,
+        mentions: [{ service: each.subject }],
+      })),
+      ...routerConflicts(catalog).map(({ subject, setting, instances }) => ({
+        code: "router-conflict" as const,
+        summary: `Traefik drops ${subject}, because its ${setting} differs between containers`,
+        fix: "give the containers the same labels, or use different names in them",
+        mentions: instances.map(({ service }) => ({ service: service.name })),
+      })),
+    ];
+    return found.map((problem) => ({ ...problem, tenant }));
+  });
+}
+
+/** One problem per service or node, and state. */
+function checkProblems(checks: readonly CheckEntry[]): OwnedProblem[] {
+  const groups = Map.groupBy(checks, ({ serviceName, node, status }) =>
+    JSON.stringify([status, serviceName, serviceName === "" && node]),
+  );
+  return [...groups]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, alike]) => {
+      const { serviceName: service, node, status } = alike[0] as CheckEntry;
+      const owner = service === "" ? `node ${shownName(node)}` : `service ${shownName(service)}`;
+      const effect = service === "" ? "the services there" : "those instances";
+      return {
+        code: "check-failing",
+        summary:
+          status === "critical"
+            ? `checks of ${owner} are critical, so DNS leaves out ${effect}`
+            : `checks of ${owner} have a warning`,
+        fix: `\`heddle check ls\` shows why${service === "" ? "; ask the operator unless the node is the tenant's" : ""}`,
+        mentions: [...(service === "" ? [] : [{ service }]), ...alike.map(({ node }) => ({ node }))],
+      };
+    });
+}
+
+function lostNames(lost: readonly LostNameFacts[]): OwnedProblem[] {
+  return [...Map.groupBy(lost, ({ name, network }) => `${name} ${network}`).values()].flatMap((alike) => {
+    const mentions = alike.flatMap(({ name, network, node }) =>
+      network === undefined ? [{ node }, { service: name }] : { node },
+    );
+    return lostNameProblems(alike, allRights).map((problem) => ({ ...problem, mentions }));
+  });
+}

@@ -1,0 +1,14 @@
+/** The declarations of service addresses. */
+import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+
+export const declared = {
+  problems: {
+    /** The node does not balance some service addresses, or leaves out instances. */
+    "service-addresses-failing": {
+      forOwner: {
+        summary: (names) => `the address of service ${names} does not lead to all of its instances`,
+        fix: `run the instances in containers of the tenant's networks; if they do, ${askOperator}`,
+      },
+    },
+  } satisfies ProblemDeclarations,
+};

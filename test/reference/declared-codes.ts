@@ -1,0 +1,29 @@
+/** Reads the codes of errors and problems with their comments, from `base` and from each feature's `declared.ts`. */
+import { productFiles } from "../rules/source-files.ts";
+
+export interface DeclaredCode {
+  readonly code: string;
+  /** The text between the comment's delimiters; empty if the code has none. */
+  readonly comment: string;
+  readonly path: string;
+  /** The comment of the code's section. */
+  readonly header: string;
+}
+
+export function isDeclaration(path: string): boolean {
+  return /^(base\/(errors|problems)\/codes\/|features\/[^/]+\/declared\.ts$)/.test(path);
+}
+
+const comment = String.raw`\/\*\*((?:(?!\*\/).)*)\*\/\n *`;
+
+export function declaredCodes(kind: "errors" | "problems"): DeclaredCode[] {
+  const files = productFiles().filter(({ path }) => isDeclaration(path));
+  return files.flatMap(({ path, text }) => {
+    const isFeature = path.startsWith("features/");
+    if (!isFeature && !path.startsWith(`base/${kind}/`)) return [];
+    const section = isFeature ? `(?:${comment})?${kind}: \\{(.*?)\\n {2}\\}` : `^${comment}(.*)`;
+    const [, header = "", body = ""] = new RegExp(section, "s").exec(text) ?? [];
+    const entry = new RegExp(`(?:${comment})?(?<=\\n {${isFeature ? 4 : 2}})"?([\\w-]+)"?: \\{`, "gs");
+    return [...body.matchAll(entry)].map(([, comment = "", code = ""]) => ({ code, comment, path, header }));
+  });
+}

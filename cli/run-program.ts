@@ -1,7 +1,7 @@
 /** Runs the command line. */
 import { CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
-import { declareFeatures } from "../features/declared.ts";
+import { declareFeatures } from "../features/declare-features.ts";
 import { serverSubcommands } from "./definitions/servers.ts";
 import { exitStatusOf, reportError } from "./exit.ts";
 import { processCommands, processDefinitions, programWith } from "./root-command.ts";

@@ -61,7 +61,7 @@ interface ErrorDeclaration {
 
 export type ErrorDeclarations = Readonly<Record<string, ErrorDeclaration>>;
 
-// biome-ignore lint/suspicious/noEmptyInterface: features/declared.ts adds the codes of the features as keys.
+// biome-ignore lint/suspicious/noEmptyInterface: features/declare-features.ts adds the codes of the features as keys.
 export interface FeatureErrors {}
 
 export type ErrorCode = keyof typeof ofModules | keyof FeatureErrors;

@@ -10,7 +10,7 @@ import type { ProblemDeclaration } from "./declaration.ts";
 
 const ofModules = { ...serverProblems, ...nodeProblems, ...hostProblems, ...processProblems };
 
-// biome-ignore lint/suspicious/noEmptyInterface: features/declared.ts adds the codes of the features as keys.
+// biome-ignore lint/suspicious/noEmptyInterface: features/declare-features.ts adds the codes of the features as keys.
 export interface FeatureProblems {}
 
 export type ProblemCode = keyof typeof ofModules | keyof FeatureProblems;

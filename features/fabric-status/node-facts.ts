@@ -1,4 +1,5 @@
 /** Reads what a server knows of each node of the fabric, for the status of the fabric and for that of a tenant. */
+import type * as z from "zod";
 import { nodeStatusShape, statusShare } from "../../daemon/process/index.ts";
 import type { NodeReports, ServerWatch } from "../../daemon/server/index.ts";
 import { nodeMaintenanceCheck, type RegistryReads, underlayOf } from "../../registry/index.ts";
@@ -33,4 +34,23 @@ export function readNodeFacts(
       status: hasReports && share?.isCurrent ? share.value : undefined,
     };
   });
+}
+
+/** Returns one share of the nodes' current reports. */
+export function readShares<T>(
+  { registry, reports }: Omit<NodeSources, "watch">,
+  name: string,
+  shape: z.ZodType<T>,
+) {
+  return registry.nodes().flatMap(({ name: node, fabric }) => {
+    const share = fabric && reports.share(node, name, shape);
+    return share?.isCurrent ? [{ node, value: share.value }] : [];
+  });
+}
+
+/** Returns the items of a share that is a list, each with its node. */
+export function readItems<T>(sources: Omit<NodeSources, "watch">, name: string, shape: z.ZodType<T[]>) {
+  return readShares(sources, name, shape).flatMap(({ node, value }) =>
+    value.map((item) => ({ ...item, node })),
+  );
 }

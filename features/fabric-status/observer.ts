@@ -7,7 +7,6 @@
  * checks and the lost names are examined per request, because they depend on its rights.
  */
 import { X509Certificate } from "node:crypto";
-import type * as z from "zod";
 import type {
   AuthorityBackend,
   ComponentStatus,
@@ -55,7 +54,7 @@ import { type CheckFacts, examineChecks, readCheckFacts } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
-import { readNodeFacts } from "./node-facts.ts";
+import { readItems, readNodeFacts, readShares } from "./node-facts.ts";
 import { examineNodes, examineWaitingNodes, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, isSilentBetween, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
@@ -161,7 +160,7 @@ export class FabricObserver {
     const { recovery } = this.#stored;
     const nodes = withoutConsequences(withResumedPaths(this.#nodes()));
     const links = federation.linked().map((link) => link.status());
-    const clocks = this.#shares(nodes, clockRow, nodeClockShape).map(({ node, value }) => ({
+    const clocks = readShares(this.#options, clockRow, nodeClockShape).map(({ node, value }) => ({
       ...value,
       node,
     }));
@@ -206,8 +205,8 @@ export class FabricObserver {
       );
     const ofStandby = examineStandby(
       addressed,
-      this.#unreachableServers(nodes, standbyShare, standbyShape).filter((report) => !isCut(report)),
-      this.#unreachableServers(nodes, unreachedShare, unreachedShape),
+      readItems(this.#options, standbyShare, standbyShape).filter((report) => !isCut(report)),
+      readItems(this.#options, unreachedShare, unreachedShape),
       new Set(watch.roster.advertised().map(keyOfServer)).size,
     );
     const ofNodes = recovery ? examineWaitingNodes(nodes, recovery) : examineNodes(nodes, following, causes);
@@ -249,9 +248,7 @@ export class FabricObserver {
       ...this.#stored.releases.flatMap(failingRows).map((row) => rowProblem(row, "the fabric")),
     ];
     if (!isRead && problems.length === 0) problems.push(unread(status));
-    const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
-      value.map((lost) => ({ ...lost, node })),
-    );
+    const lostNames = readItems(this.#options, lostNamesShare, lostNamesShape);
     const routers = routerConflicts(registry, (name) => registry.tenancy.ofName(name));
     const split = splitServices(registry, this.#stored.reach);
     return {
@@ -270,21 +267,6 @@ export class FabricObserver {
       ...node,
       ...(!node.status && watch.absences.since(node.name)),
     }));
-  }
-
-  #unreachableServers(nodes: readonly NodeFacts[], name: string, shape: typeof standbyShape) {
-    return nodes.flatMap(({ name: node }) => {
-      const share = this.#options.reports.share(node, name, shape);
-      return share?.isCurrent ? share.value.map((server) => ({ ...server, node })) : [];
-    });
-  }
-
-  /** Returns one share of the current reports. */
-  #shares<T>(nodes: readonly NodeFacts[], name: string, shape: z.ZodType<T>) {
-    return nodes.flatMap(({ name: node }) => {
-      const share = this.#options.reports.share(node, name, shape);
-      return share?.isCurrent ? [{ node, value: share.value }] : [];
-    });
   }
 
   /** Returns false if the store does not answer in time. A slow read continues, and serves a later request. */

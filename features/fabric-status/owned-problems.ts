@@ -18,6 +18,7 @@ import {
 } from "../../registry/index.ts";
 import { failingChecks, readCheckFacts } from "./checks.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
+import { readItems } from "./node-facts.ts";
 import type { FabricObserverOptions } from "./observer.ts";
 import { splitServiceProblems } from "./split-services.ts";
 
@@ -38,10 +39,7 @@ export async function ownedProblems(
       id !== livenessCheckId &&
       (status === "critical" || registry.node(node)?.fabric?.tenant),
   );
-  const witnesses = registry.nodes().flatMap(({ name: node }) => {
-    const share = reports.share(node, lostNamesShare, lostNamesShape);
-    return share?.isCurrent ? share.value.map((each) => ({ ...each, node })) : [];
-  });
+  const witnesses = readItems({ registry, reports }, lostNamesShare, lostNamesShape);
   const lost = Map.groupBy(witnesses, ({ name, network }) =>
     network === undefined ? tenancy.ofName(name) : tenancy.ofNetwork(network),
   );

@@ -94,7 +94,7 @@ function complaint(from: string, specifier: string): string | undefined {
   if (layerOf(toFolder) <= layerOf(fromFolder)) return `${from} imports ${to}: import from lower layers only`;
   if (fromFolder === "features" && featureEntries.includes(to)) return undefined;
   // Every command loads it. Without a bundle, the index would load much more.
-  if (to === "features/declared.ts") return undefined;
+  if (to === "features/declare-features.ts") return undefined;
   if (to !== `${toFolder}/index.ts`) return `${from} imports ${to}: import ${toFolder}/index.ts instead`;
   return undefined;
 }

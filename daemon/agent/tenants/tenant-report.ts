@@ -14,7 +14,7 @@ import type { EndpointService } from "../../../plugins/index.ts";
 import type { AgentState } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
-import { limitedOfTenants } from "../../process/status/limited-tenants.ts";
+import { limitedOfTenants } from "../../process/status/limited-clients.ts";
 import type { Owners, TenantHooks } from "./hooks.ts";
 
 /** The part of `reportMaxBytes` that all tenants share. */
@@ -79,7 +79,7 @@ export class TenantReport {
         // The part's own row fails for the same reason, and the other parts still count.
         log.debug({ error }, "read the problems of tenants");
       }
-    return [...found, ...(await limitedOfTenants(clock, tenancy, { rightsOf: rights.ofRequest }))];
+    return [...found, ...(await limitedOfTenants(clock, rights.ofRequest, tenancy))];
   }
 
   #refused(): OwnedProblem[] {

@@ -20,8 +20,7 @@ import {
 } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
-import { limitedClientsRows } from "../../process/status/limited-clients.ts";
-import { limitedOfTenants } from "../../process/status/limited-tenants.ts";
+import { limitedClientsRows, limitedOfTenants } from "../../process/status/limited-clients.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { authorityBackend, lazyTrustBackend } from "../authority-backend.ts";
 import { logControl } from "../control-log.ts";
@@ -176,7 +175,7 @@ export const backendsPart = serverPart({
         ...(acl && { acl }),
       },
       status: () => limitedClientsRows(clock, rightsOf),
-      tenantProblems: () => limitedOfTenants(clock, registry.tenancy, { rightsOf, tenantOfNode }),
+      tenantProblems: () => limitedOfTenants(clock, rightsOf, registry.tenancy, tenantOfNode),
     };
   },
 });

@@ -40,13 +40,20 @@ export async function overviewOf(
   records: readonly TenantRecord[],
   rights: Rights = allRights,
 ): Promise<Tenant[]> {
-  const { registry, clock } = sources;
+  const { registry, reports, clock } = sources;
   const names = new Set(records.map(({ name }) => name));
   const kinds = (await readHoldings(sources, names, isCounted)).map(({ holdings, ...kind }) => ({
     ...kind,
     byTenant: Map.groupBy(holdings, ({ tenant }) => tenant),
   }));
-  const ofNodes = nodeReports(sources);
+  const portCounts = registry.nodes().flatMap(({ name: node }) =>
+    Object.entries(reports.share(node, "tenant-ports", portsShare)?.value ?? {}).map(([tenant, used]) => ({
+      node,
+      tenant,
+      used,
+    })),
+  );
+  const ports = Map.groupBy(portCounts, ({ tenant }) => tenant);
   const publicServices = servicesWithPublicAddress(sources, names);
   const used = await usedNodes(sources);
   const ownerOf = (node: string) => registry.node(node)?.fabric?.tenant;
@@ -66,7 +73,10 @@ export async function overviewOf(
     const counted: Partial<Record<QuotaName, number>> = {
       tokens: countedTokens(registry.acl, clock, name),
       keyBytes: registry.kvUse.bytesIn(name),
-      publishedPorts: Math.max(0, ...ofNodes.map(({ ports }) => ports[name] ?? 0)),
+      publishedPorts: Math.max(
+        0,
+        ...(ports.get(name) ?? []).map(({ node, used }) => (record.seesNode(node) ? used : 0)),
+      ),
       publicAddresses: publicServices.get(name)?.length ?? 0,
     };
     const quotas = Object.fromEntries(
@@ -129,21 +139,6 @@ export function machinesOf({ registry }: TenantSources, tenant: string): Tenant[
   return registry
     .nodes()
     .flatMap(({ name, fabric }) => (fabric?.tenant === tenant ? { name, alive: registry.isLive(name) } : []));
-}
-
-/** The machine of a tenant reports only on that tenant. */
-function nodeReports({ registry, reports }: TenantSources) {
-  return registry.nodes().map(({ name: node, fabric }) => {
-    const trusted = <T>(share: Record<string, T> = {}) =>
-      Object.entries(share).filter(([tenant]) => (fabric?.tenant ?? tenant) === tenant);
-    return {
-      // Without a prototype, because a tenant may be called `constructor`.
-      ports: Object.assign(
-        Object.create(null),
-        Object.fromEntries(trusted(reports.share(node, "tenant-ports", portsShare)?.value)),
-      ) as Partial<Record<string, number>>,
-    };
-  });
 }
 
 function servicesWithPublicAddress({ registry }: TenantSources, tenants: TenantNames) {

@@ -8,7 +8,7 @@
  */
 import type { Http2Session } from "node:http2";
 
-/** Keeps the native part of a session in memory until its streams are freed. Every session needs it. */
+/** Keeps the native part of a session in memory until its streams are freed. Every session that Heddle opens itself needs it. */
 export function outliveStreams<T extends Http2Session>(session: T): T {
   return session.once("connect", () => {
     const members = Object.getOwnPropertySymbols(session).map((key) => Reflect.get(session, key));

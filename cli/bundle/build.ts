@@ -140,6 +140,8 @@ async function write(root: string, directory: string): Promise<void> {
     define: { "import.meta": "$meta" },
     // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
     mainFields: ["module", "main"],
+    // grpc-js needs it only for services that Heddle does not use.
+    external: ["@grpc/proto-loader"],
     plugins: [ownSources(root, (path) => withPrelude(path, textOf(path))), plainBuiltins, leanPino],
     sourcemap: "external",
     sourcesContent: false,

@@ -1,5 +1,6 @@
 /** etcd's methods: a path and two codecs each. Source: etcd's api/etcdserverpb/rpc.proto. */
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
+import type { CallFailure } from "./call-failure.ts";
 import {
   AuthenticateRequestSchema,
   AuthenticateResponseSchema,
@@ -27,6 +28,20 @@ export interface Call<Input, Output> {
   readonly decode: (bytes: Uint8Array) => Output;
   /** Default: `answerBytesMax`. */
   readonly replyBytesMax?: number;
+}
+
+/** Headers of a call. */
+export type Metadata = Readonly<Record<string, string>>;
+
+export interface ReplyReader<Output> {
+  reply(message: Output): void;
+  /** Called once and last, unless the caller has cancelled. Without a failure, etcd ended the call with status OK. */
+  ended(failure?: CallFailure): void;
+}
+
+export interface OpenCall<Input> {
+  write(message: Input): void;
+  cancel(): void;
 }
 
 export const calls = {

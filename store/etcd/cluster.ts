@@ -21,9 +21,9 @@ import { formatDuration } from "../../base/text/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
 import { ambiguous, type CallFailure, classify, OversizedReply, unavailable } from "./call-failure.ts";
-import { type Call, calls } from "./calls.ts";
+import { type Call, calls, type Metadata } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
-import { Member, type Metadata } from "./member.ts";
+import { Member } from "./member.ts";
 import { MemberRing } from "./member-ring.ts";
 import { advance, isBehind, linearizableHeader, noProgress, type Progress } from "./progress.ts";
 import {

@@ -43,5 +43,5 @@ export function connectionOf(options: EtcdStoreOptions) {
       roundTrip,
       pendingMax: limits.pendingTxnsMax,
     });
-  return { clock, limits, etcdLimits: times, roundTrip, space, connect };
+  return { clock, limits, etcdLimits: times, space, connect };
 }

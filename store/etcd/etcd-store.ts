@@ -90,9 +90,7 @@ export class EtcdStore implements Store {
     this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#granted.size);
     this.#hub = new WatchHub(limits, identity.revision, identity.created);
     this.#granted = new LeaseTimers(clock, () => {});
-    this.#leaseStream = new LeaseStream(cluster, clock, () =>
-      parts.roundTrip.ms > 0 ? parts.etcdLimits.leaseStreamsMax : 1,
-    );
+    this.#leaseStream = new LeaseStream(cluster, clock, parts.etcdLimits.leaseStreamsMax);
     const { restorer } = parts;
     this.#feed = new WatchFeed(
       {

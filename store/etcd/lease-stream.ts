@@ -1,18 +1,19 @@
 /**
- * Sends the keep-alives of all leases over one stream to one member, so thousands of agents cost one message each
+ * Sends the keep-alives of all leases over a few streams to one member, so thousands of agents cost one message each
  * instead of one call.
  *
  * etcd answers the messages of a stream one after the other, and a follower asks the leader for each. At 250 ms a stream
- * therefore renews four leases per second at most, so further streams are opened while all are busy.
+ * therefore renews four leases per second at most. grpc-js also sends only one message per stream and turn of the event loop.
+ * Further streams are therefore opened while all are busy.
  *
  * Always holds: each caller gets one result. When a stream is lost, its waiting callers are notified and may retry.
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock/index.ts";
 import { classify } from "./call-failure.ts";
-import { calls } from "./calls.ts";
+import { calls, type Metadata, type OpenCall } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Member, Metadata, OpenCall } from "./member.ts";
+import type { Member } from "./member.ts";
 import { type LeaseKeepAliveRequest, LeaseKeepAliveRequestSchema } from "./proto/gen/etcd_pb.ts";
 
 type Answer = (ttlSeconds: number | undefined) => void;
@@ -26,11 +27,11 @@ interface Open {
 export class LeaseStream {
   readonly #cluster: Cluster;
   readonly #clock: Clock;
-  readonly #streamsMax: () => number;
+  readonly #streamsMax: number;
   /** All lead to one member. */
   #open: readonly Open[] = [];
 
-  constructor(cluster: Cluster, clock: Clock, streamsMax = () => 1) {
+  constructor(cluster: Cluster, clock: Clock, streamsMax = 1) {
     this.#streamsMax = streamsMax;
     this.#cluster = cluster;
     this.#clock = clock;
@@ -69,7 +70,7 @@ export class LeaseStream {
   #leastBusy(member: Member): Open | undefined {
     if (this.#open[0]?.member !== member) return undefined;
     const open = this.#open.reduce((best, each) => (each.waiting.size < best.waiting.size ? each : best));
-    return open.waiting.size === 0 || this.#open.length >= this.#streamsMax() ? open : undefined;
+    return open.waiting.size === 0 || this.#open.length >= this.#streamsMax ? open : undefined;
   }
 
   #begin(member: Member, metadata: Metadata): Open {

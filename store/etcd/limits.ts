@@ -16,6 +16,8 @@ export const etcdLimits = {
   reconnectMs: 4000,
   /** Time for the answer to a ping, after which the connection to a member ends. */
   pingWaitMs: 3000,
+  /** Calls after which a connection gets a successor; it has stream ids for twice as many. */
+  connectionCallsMax: 2 ** 29,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,
   /** Interval at which a server that uses another member checks whether it can return to its own. */
@@ -32,7 +34,7 @@ export const etcdLimits = {
   fenceAfterMs: 20,
   /** Time that a read waits for the watch before it opens another one. */
   suspectAfterMs: 1000,
-  /** Streams for the renewals of leases in a distant etcd, which answers those of one stream one after the other. */
+  /** Streams for the renewals of leases; those of one stream pass one after the other. */
   leaseStreamsMax: 64,
   /** Keys in the first page of a read, whose size is not known yet. */
   firstPageItems: 48,

@@ -1,32 +1,25 @@
 /**
- * One member of the cluster: the gRPC calls to it, and its recent state. No call is ever sent again here, because a write
- * must be sent only once.
+ * One member of the cluster: the connection to it, and its recent state. A lost connection is opened again at the next use.
+ * After a failed attempt, the member counts as unreachable until a later attempt in the background succeeds, so that calls
+ * go to other members at once.
  *
- * Source: gRPC over HTTP/2.
+ * An attempt has no time limit, because it may only be slow. But the kernel repeats a lost SYN after up to a minute, so a
+ * second attempt starts again and again beside the first one. The one that connects is kept.
+ *
+ * A connection that needs a successor gets it in the same way, while it goes on carrying calls.
  */
-import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
+import { isIP } from "node:net";
 import type { SecureContext } from "node:tls";
-import { guardEvents } from "../../base/defects/index.ts";
-import { isFabricError, messageOf } from "../../base/errors/index.ts";
-import { encodeFrame, FrameReader, fromHeaders, statusCode } from "../../base/grpc/index.ts";
-import { CallFailure, OversizedReply } from "./call-failure.ts";
-import type { Call } from "./calls.ts";
-import { Channel } from "./channel.ts";
+import { Backoff } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
+import { statusCode } from "../../base/grpc/index.ts";
+import { CallFailure, unreachable } from "./call-failure.ts";
+import type { Call, Metadata, OpenCall, ReplyReader } from "./calls.ts";
+import { GrpcConnection } from "./grpc-connection.ts";
+import { hostOf } from "./grpc-sockets.ts";
 import type { EtcdLimits } from "./limits.ts";
 
-/** Headers of a call. */
-export type Metadata = Readonly<Record<string, string>>;
-
-export interface ReplyReader<Output> {
-  reply(message: Output): void;
-  /** Called once and last, unless the caller has cancelled. Without a failure, etcd ended the call with status OK. */
-  ended(failure?: CallFailure): void;
-}
-
-export interface OpenCall<Input> {
-  write(message: Input): void;
-  cancel(): void;
-}
+const retryMs = { min: 100, max: 2000 } as const;
 
 export class Member {
   readonly address: string;
@@ -34,29 +27,42 @@ export class Member {
   id: bigint | undefined;
   /** In monotonic time. */
   penaltyUntilMs = 0;
-  readonly #channel: Channel;
-  readonly #replyBytesMax: number;
-  #admittedOn: object | undefined;
+  readonly #connect: () => GrpcConnection;
+  readonly #secondAttemptMs: number;
+  readonly #backoff = new Backoff(retryMs.min, retryMs.max);
+  readonly #waiting = new Set<(failure?: string) => void>();
+  #latest: GrpcConnection | undefined;
+  #admittedOn: GrpcConnection | undefined;
+  /** The first attempt, and the latest beside it. */
+  #attempts: GrpcConnection[] = [];
+  #attemptedAtMs = 0;
+  /** Why the last attempt failed, until one succeeds. */
+  #failure: string | undefined;
+  #retry: NodeJS.Timeout | undefined;
 
-  /** Without `tls`, the connection is plain text. */
+  /** `address` is `HOST:PORT`, with IPv6 in brackets. Without `tls`, the connection is plain text. */
   constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
     this.address = address;
-    this.#channel = new Channel(address, tls, limits);
-    this.#replyBytesMax = limits.answerBytesMax;
+    this.#connect = () => new GrpcConnection(address, tls, limits);
+    // Each attempt looks up a name again, which can occupy a thread for long.
+    this.#secondAttemptMs = isIP(hostOf(address)) === 0 ? limits.slowTimeoutMs : limits.reconnectMs;
   }
 
   /** True when its cluster and leader were checked since it last failed. A new connection may lead to another etcd. */
   get admitted(): boolean {
-    return this.#admittedOn !== undefined && this.#admittedOn === this.#channel.session;
+    return this.#admittedOn?.isClosed === false;
   }
 
   set admitted(isAdmitted: boolean) {
-    this.#admittedOn = isAdmitted ? this.#channel.session : undefined;
+    this.#admittedOn = isAdmitted ? this.#latest : undefined;
   }
 
-  /** Resolves when connected; until then nothing has been sent. @throws STORE_UNAVAILABLE */
-  ready(timeoutMs: number): Promise<void> {
-    return this.#channel.connected(timeoutMs);
+  /** Resolves when connected, and rejects as soon as the member is known to be unreachable. @throws STORE_UNAVAILABLE */
+  async ready(timeoutMs: number): Promise<void> {
+    if (this.#latest?.isClosed === false) return;
+    this.#attemptIfDue();
+    const failure = this.#failure ?? (await this.#outcome(timeoutMs));
+    if (failure !== undefined) throw unreachable(this.address, failure);
   }
 
   /** Needs a connection, as `stream` does. Rejects with a CallFailure. */
@@ -66,27 +72,7 @@ export class Member {
     metadata: Metadata,
     timeoutMs: number,
   ): Promise<Output> {
-    return new Promise((resolve, reject) => {
-      const frame = encodeFrame(call.encode(message));
-      const http2 = this.#begin(call, { ...metadata, "grpc-timeout": `${Math.ceil(timeoutMs)}m` });
-      if (!http2) return reject(noConnection());
-      let reply: Output | undefined;
-      const timer = setTimeout(() => {
-        cancel();
-        reject(new CallFailure(statusCode.deadlineExceeded, `no reply within ${Math.ceil(timeoutMs)} ms`));
-      }, timeoutMs);
-      const cancel = this.#read(http2, call, {
-        reply: (message) => {
-          reply = message;
-        },
-        ended: (failure) => {
-          clearTimeout(timer);
-          if (!failure && reply !== undefined) resolve(reply);
-          else reject(failure ?? new CallFailure(statusCode.internal, "the call ended without a reply"));
-        },
-      });
-      http2.end(frame);
-    });
+    return this.#forCall()?.unary(call, message, metadata, timeoutMs) ?? Promise.reject(noConnection());
   }
 
   stream<Input, Output>(
@@ -94,92 +80,74 @@ export class Member {
     metadata: Metadata,
     reader: ReplyReader<Output>,
   ): OpenCall<Input> {
-    const http2 = this.#begin(call, metadata);
-    if (!http2) {
-      const failing = setImmediate(() => reader.ended(noConnection()));
-      return { write: () => undefined, cancel: () => clearImmediate(failing) };
-    }
-    return {
-      write: (message) => {
-        if (!http2.closed) http2.write(encodeFrame(call.encode(message)));
-      },
-      cancel: this.#read(http2, call, reader),
-    };
+    const connection = this.#forCall();
+    if (connection) return connection.stream(call, metadata, reader);
+    const failing = setImmediate(() => reader.ended(noConnection()));
+    return { write: () => undefined, cancel: () => clearImmediate(failing) };
   }
 
+  /** Calls in progress may finish. */
   close(): void {
-    this.#channel.close();
+    this.#settle("the client is closed");
+    this.#latest?.close();
   }
 
-  #begin({ path }: { readonly path: string }, metadata: Metadata): ClientHttp2Stream | undefined {
-    return this.#channel.request({
-      ":method": "POST",
-      ":path": path,
-      ":authority": this.address,
-      "content-type": "application/grpc",
-      te: "trailers",
-      ...metadata,
+  #forCall(): GrpcConnection | undefined {
+    if (this.#latest?.isClosed !== false) return undefined;
+    if (this.#latest.needsSuccessor) this.#attemptIfDue();
+    return this.#latest;
+  }
+
+  #attemptIfDue(): void {
+    const isOverdue =
+      this.#attempts.length > 0 && performance.now() - this.#attemptedAtMs >= this.#secondAttemptMs;
+    if (isOverdue || (this.#attempts.length === 0 && this.#failure === undefined)) this.#attempt();
+  }
+
+  #outcome(timeoutMs: number): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      const done = (failure?: string) => {
+        clearTimeout(timer);
+        this.#waiting.delete(done);
+        resolve(failure);
+      };
+      const timer = setTimeout(done, timeoutMs, "");
+      this.#waiting.add(done);
     });
   }
 
-  /** Returns the function that cancels the call. */
-  #read<Output>(
-    http2: ClientHttp2Stream,
-    { decode, replyBytesMax = this.#replyBytesMax }: Call<never, Output>,
-    reader: ReplyReader<Output>,
-  ): () => void {
-    const frames = new FrameReader(replyBytesMax);
-    let headers: IncomingHttpHeaders = {};
-    let isOver = false;
-    const cancel = () => {
-      if (isOver) return;
-      isOver = true;
-      this.#channel.count(-1);
-      if (!http2.closed) http2.close(constants.NGHTTP2_CANCEL);
-    };
-    const end = (failure: CallFailure | undefined) => {
-      if (isOver) return;
-      cancel();
-      reader.ended(failure);
-    };
-    const fail = (error: unknown) => end(new CallFailure(statusCode.unavailable, messageOf(error)));
-    const keep = (received: IncomingHttpHeaders) => {
-      headers = received;
-    };
-    const finish = () => isOver || end(failureIn(headers));
-    this.#channel.count(1);
-    guardEvents("read an answer of etcd", http2);
-    http2.on("response", keep).on("trailers", keep).on("error", fail).on("end", finish).on("close", finish);
-    http2.on("data", (chunk: Buffer) => {
-      let replies: readonly Output[] = [];
-      try {
-        replies = frames.read(chunk).map(decode);
-      } catch (error) {
-        if (isFabricError(error, "CONTROL_LIMIT")) end(new OversizedReply(replyBytesMax));
-        else fail(error);
-      }
-      for (const reply of replies) if (!isOver) reader.reply(reply);
-    });
-    return cancel;
+  #attempt(): void {
+    for (const second of this.#attempts.splice(1)) second.close();
+    this.#attemptedAtMs = performance.now();
+    const connection = this.#connect();
+    this.#attempts.push(connection);
+    connection
+      .open()
+      .then(() => this.#attempts.includes(connection) && this.#use(connection))
+      .catch((error: unknown) => {
+        if (!this.#attempts.includes(connection)) return;
+        this.#settle(messageOf(error));
+        this.#retry = setTimeout(() => this.#attempt(), this.#backoff.nextMs()).unref();
+      });
+  }
+
+  #use(connection: GrpcConnection): void {
+    this.#attempts = this.#attempts.filter((other) => other !== connection);
+    this.#latest?.close();
+    this.#latest = connection;
+    this.#backoff.reset();
+    this.#settle(undefined);
+  }
+
+  /** Ends all attempts, and tells the callers that wait. */
+  #settle(failure: string | undefined): void {
+    clearTimeout(this.#retry);
+    for (const attempt of this.#attempts.splice(0)) attempt.close();
+    this.#failure = failure;
+    for (const done of this.#waiting) done(failure);
   }
 }
 
 function noConnection(): CallFailure {
   return new CallFailure(statusCode.unavailable, "the connection has ended");
 }
-
-function failureIn(headers: IncomingHttpHeaders): CallFailure | undefined {
-  const status = fromHeaders(headers);
-  if (status) return status.code === statusCode.ok ? undefined : new CallFailure(status.code, status.details);
-  // A proxy before etcd may refuse a call by its HTTP status alone.
-  const http = Number(headers[":status"] ?? 200);
-  const why = http === 200 ? "the connection ended during the call" : `the reply has HTTP status ${http}`;
-  return new CallFailure(codeOfHttpStatus.get(http) ?? statusCode.unavailable, why);
-}
-
-/** Source: gRPC's http-grpc-status-mapping.md. */
-const codeOfHttpStatus: ReadonlyMap<number, number> = new Map([
-  [401, statusCode.unauthenticated],
-  [403, statusCode.permissionDenied],
-  [404, statusCode.unimplemented],
-]);

@@ -2,7 +2,6 @@
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
-import { callbackify } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { etcdLimits } from "../../store/index.ts";
 import { put } from "../contract/store-subject.ts";
@@ -27,16 +26,10 @@ describe.each(engines)("a store in %s", (engine) => {
       await sleep(etcdLimits.requestTimeoutMs + 1000);
       return [{ address: "127.0.0.1", family: 4 }];
     });
-    // The client of Consul looks names up itself, and that of etcd leaves it to its socket.
-    const spies = [
-      vi.spyOn(dns.promises, "lookup").mockImplementation(lookup as never),
-      vi
-        .spyOn(dns, "lookup")
-        .mockImplementation(callbackify((_name: string, _options: object) => lookup()) as never),
-    ];
+    const spy = vi.spyOn(dns.promises, "lookup").mockImplementation(lookup as never);
     syncBuiltinESMExports();
     onTestFinished(() => {
-      for (const spy of spies) spy.mockRestore();
+      spy.mockRestore();
       syncBuiltinESMExports();
     });
     const store = await far("localhost");

@@ -46,10 +46,15 @@ describe("files", () => {
   });
 
   test("every TLS client of a foreign server takes its trust from `tlsTrust`", () => {
-    const connects = /\b(connectTls|requestHttps|HttpsAgent|createSsl)\b|import\("node:tls"\)/;
+    const connects =
+      /\b(connectTls|requestHttps|HttpsAgent|createSsl)\b|import\("node:tls"\)|Module\("node:https"\)/;
     // Heddle's own servers are verified by the fabric's authority. HTTP probes get their socket, and etcd's
-    // channel gets its context, from the connection.ts beside them.
-    const exempt = ["control/grpc/grpc-client.ts", "health/probes/http-probe.ts", "store/etcd/channel.ts"];
+    // client gets its context, from the connection.ts beside them.
+    const exempt = [
+      "control/grpc/grpc-client.ts",
+      "health/probes/http-probe.ts",
+      "store/etcd/grpc-sockets.ts",
+    ];
     const others = productFiles().filter(({ text }) => connects.test(text) && !text.includes("tlsTrust("));
     expect(others.map(({ path }) => path).toSorted()).toEqual(exempt);
   });

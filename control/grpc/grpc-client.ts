@@ -6,8 +6,8 @@
  * thousand agents to admit, and an agent that gives up and retries makes that queue longer. A refused connection fails
  * immediately.
  *
- * The client of grpc-js is not used: it does not separate the two cases, waits for its full timeout after a refusal,
- * and costs ten times as much per attempt. Thousands of agents make such attempts together when a server is down.
+ * The client of grpc-js is not used. An idle agent has 5 % of its memory to spare, and that client takes all of it: 2.0 of 40 MiB,
+ * and 6 % of the heap (docs/internals/decisions/control.md#own-grpc).
  */
 
 import { type ClientHttp2Session, connect as connectHttp2, constants, type Http2Session } from "node:http2";
@@ -15,10 +15,11 @@ import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { CallSessions, outliveStreams } from "../../base/grpc/index.ts";
+import { outliveStreams } from "../../base/grpc/index.ts";
 import { type ServerTls, serverName } from "../trust/server-tls.ts";
 import { isUnknownAuthority } from "../trust/unknown-authority.ts";
 import { socketAddress } from "./address.ts";
+import { CallSessions } from "./call-sessions.ts";
 import { type CalledMethod, ClientCall } from "./client-call.ts";
 import type { ConnectTimeouts } from "./connect-timeouts.ts";
 import { grpcLimits, sessionMemoryMiB } from "./limits.ts";
@@ -85,7 +86,7 @@ export class GrpcClient {
       if (this.#isClosed) return;
       this.#successor = new GrpcClient({ ...this.#options, tls });
       // The heartbeats of the first session do not show whether this one works.
-      this.#sessions.add(await this.#successor.#openSession(successorMs), () => successorMs);
+      this.#sessions.add(await this.#successor.#openSession(successorMs), successorMs);
       this.#successorNotBeforeMs = 0;
     } catch {
       // The worn session still has half of its ids, and a later call causes the next attempt.

@@ -1,7 +1,8 @@
 /**
- * Serves gRPC over connections that another module has accepted and authenticated. The server of grpc-js is not used:
- * it takes twice the CPU time per message, and keeps some hundred objects and the last message per session. With ten
- * thousand agents, V8 spends most of a second at a time marking these (docs/internals/decisions/control.md#own-grpc).
+ * Serves gRPC over connections that another module has accepted and authenticated. The server of grpc-js is not used.
+ * An agent cancels a call whenever a client gives up a blocking query, and that server drops the connection after about 1,100
+ * cancellations in a burst. With 1,000 nodes, it also takes 1.3 to 1.6 times the CPU time per heartbeat
+ * (docs/internals/decisions/control.md#own-grpc).
  *
  * Always holds: an unknown path gets the status UNIMPLEMENTED; a connection closes `idleMs` after its last call
  * or its GOAWAY.

@@ -1,6 +1,6 @@
 /**
- * Calls grpc.health.v1.Health/Check on an HTTP/2 session. The client of grpc-js is not used: an answer with an unknown
- * encoding makes it throw in its own listeners, and it opens sockets that the scope of the run cannot close.
+ * Calls grpc.health.v1.Health/Check on an HTTP/2 session. The client of grpc-js is not used: it adds 2 MiB to an agent,
+ * and opens sockets that the scope of the run cannot close.
  *
  * Sources: gRPC over HTTP/2, and grpc-proto, grpc/health/v1/health.proto.
  */

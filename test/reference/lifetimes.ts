@@ -363,7 +363,7 @@ const ofCounters = [
     "the stream ids of a connection to a server or to etcd",
     "2^30 calls",
     "After half of them, new calls move to a new connection.",
-    "base/grpc/call-sessions",
+    "control/grpc/call-sessions",
     "new calls move to the successor of a worn session, which closes after its last call",
   ),
   row(

@@ -9,7 +9,6 @@ import type { ClientHttp2Session, ClientHttp2Stream, Http2Session, OutgoingHttpH
 
 const lastStreamId = 2 ** 31 - 1;
 const wornStreamId = 2 ** 30;
-/** etcd ends a connection that pings more often than every 5 s, or while it has no call. */
 const pingEveryMs = 10_000;
 
 interface Used {
@@ -35,13 +34,13 @@ export class CallSessions {
   }
 
   /** With `pingWaitMs`, the session is destroyed if it has calls and leaves a ping unanswered for that long. */
-  add(session: ClientHttp2Session, pingWaitMs?: () => number): void {
+  add(session: ClientHttp2Session, pingWaitMs?: number): void {
     const callEnded = () => {
       if (--used.calls === 0) this.#closeDrained();
     };
     const used: Used = { session, callEnded, calls: 0, streamId: 0 };
     const pings =
-      pingWaitMs && setInterval(() => used.calls > 0 && ping(session, pingWaitMs()), pingEveryMs).unref();
+      pingWaitMs && setInterval(() => used.calls > 0 && ping(session, pingWaitMs), pingEveryMs).unref();
     session.once("close", () => {
       clearInterval(pings);
       this.#all = this.#all.filter((other) => other !== used);

@@ -17,6 +17,7 @@ export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions, ServerBackends } from "./api-options.ts";
 export { boundedWaitMs } from "./blocking/long-polls.ts";
 export { BlockingRead } from "./client/blocking-read.ts";
+export type { ClientTls } from "./client/client.ts";
 export {
   type ApiAddress,
   ApiClient,
@@ -26,7 +27,6 @@ export {
   isFiltered,
   parseApiAddress,
 } from "./client/client.ts";
-export type { ClientTls } from "./client/client-tls.ts";
 export { readCatalogService } from "./consul/body/catalog-body.ts";
 export { locatedError } from "./consul/body/definition-error.ts";
 export type { DefinitionFile, FileDefinition } from "./consul/body/definition-file.ts";

@@ -3,14 +3,9 @@
  * a unix socket, with a time limit. Errors are FabricErrors; those of `/v1/heddle/` keep the server's code.
  */
 
-import {
-  request as httpRequest,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type RequestOptions,
-} from "node:http";
-import { pipeline } from "node:stream/promises";
+import type { IncomingMessage } from "node:http";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
+import { type HttpRequest, HttpTimeout, readBody, sendRequest } from "../../base/http/index.ts";
 import { formatDuration, shellWord } from "../../base/text/index.ts";
 import type { LabelChanges, NetworkChanges, NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
@@ -26,7 +21,6 @@ import type {
 import type { NamedLease } from "../heddle/lease-shapes.ts";
 import type { FabricNode } from "../heddle/shapes.ts";
 import type { HttpAddress } from "../http/http-server.ts";
-import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
 
 /** Time that commands wait for a response. */
 export const clientTimeoutMs = 30_000;
@@ -42,6 +36,17 @@ export interface ClientResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Buffer;
+}
+
+/** All values are PEM. The defaults are the authorities of the host, and the address as server name. */
+export interface ClientTls {
+  readonly authority?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  /** Expected name in the certificate, also sent as SNI (RFC 6066 section 3). */
+  readonly serverName?: string;
+  /** False: accepts any certificate. */
+  readonly verify?: boolean;
 }
 
 /** A `tls` address needs `ClientTls`. */
@@ -235,35 +240,44 @@ export class ApiClient {
   /** Resolves when the response headers have arrived. The time limit applies to periods without traffic. */
   async #open(method: string, path: string, body?: AsyncIterable<Uint8Array>): Promise<IncomingMessage> {
     if (this.#addressVariable) await this.#assertHeddle();
-    const options = await this.#request(method, path);
-    return new Promise((resolve, reject) => {
-      const fail = (cause: unknown) =>
-        reject(cause instanceof FabricError ? cause : unreachable(this.#address, cause));
-      const request = httpRequest(options, resolve);
-      request.setTimeout(this.#timeoutMs, () => request.destroy(timedOut(method, path, this.#timeoutMs)));
-      request.on("error", fail);
-      if (body) pipeline(body, request).catch(fail);
-      else request.end();
-    });
+    const request = { ...this.#request(method, path), body, silenceMs: this.#timeoutMs };
+    return sendRequest(request).catch((cause: unknown) => this.#fail(method, path, cause));
   }
 
-  async #request(method: string, path: string): Promise<RequestOptions> {
+  #request(method: string, path: string, headers = {}): HttpRequest {
     const address = this.#address;
-    const headers = this.#token ? { "X-Consul-Token": this.#token } : {};
     const added = [
       this.#isStale && method === "GET" && "stale",
       scopedPaths.test(path) && this.#scope,
     ].filter(Boolean);
     const query = added.length > 0 ? `${path.includes("?") ? "&" : "?"}${added.join("&")}` : "";
-    const request = { method, path: path + query, headers };
+    const token = this.#token && { "X-Consul-Token": this.#token };
     // Without a `servername`, Node compiles its pattern for IPv6 addresses, which takes a tenth of a command's time.
-    const plain = { ...request, agent: false, servername: "" };
+    const plain = {
+      method,
+      path: path + query,
+      headers: { ...headers, ...token },
+      agent: false,
+      servername: "",
+    };
     if (address.kind === "unix") return { ...plain, socketPath: address.path };
     const { kind, ...where } = address;
     if (kind === "tcp") return { ...plain, ...where };
-    // Node uses `createConnection` only without an agent, even one for a single request.
-    const createConnection = await tlsConnector(where, this.#tls);
-    return { ...request, ...where, createConnection };
+    const { authority: ca, serverName: servername, verify = true, ...identity } = this.#tls;
+    return {
+      ...plain,
+      ...where,
+      ...identity,
+      protocol: "https:",
+      ca,
+      servername,
+      rejectUnauthorized: verify,
+    };
+  }
+
+  #fail(method: string, path: string, cause: unknown): never {
+    if (cause instanceof HttpTimeout) throw timedOut(method, path, this.#timeoutMs);
+    throw cause instanceof FabricError ? cause : unreachable(this.#address, cause);
   }
 
   /** Returns every response, whatever its status. The signal ends the request. @throws API_UNREACHABLE, API_TIMEOUT, API_NOT_HEDDLE */
@@ -292,36 +306,13 @@ export class ApiClient {
     body: Uint8Array | string | undefined,
     signal: AbortSignal | undefined,
   ): Promise<ClientResponse> {
-    const address = this.#address;
-    const options = await this.#request(method, path);
     const length = body === undefined ? {} : { "Content-Length": Buffer.byteLength(body) };
-    const headers = { ...(options.headers as OutgoingHttpHeaders), ...length };
-    return new Promise((resolve, reject) => {
-      const request = httpRequest({ ...options, headers, ...(signal && { signal }) }, (response) => {
-        const chunks: Buffer[] = [];
-        response.on("data", (chunk: Buffer) => chunks.push(chunk));
-        response.on("error", fail);
-        response.on("end", () => {
-          clearTimeout(timer);
-          if (isFiltered(response)) this.#onFiltered?.();
-          resolve({
-            status: response.statusCode ?? 0,
-            headers: response.headers,
-            body: Buffer.concat(chunks),
-          });
-        });
-      });
-      const fail = (cause: unknown) => {
-        clearTimeout(timer);
-        reject(cause instanceof FabricError ? cause : unreachable(address, cause));
-      };
-      const timer = setTimeout(
-        () => request.destroy(timedOut(method, path, this.#timeoutMs)),
-        this.#timeoutMs,
-      );
-      request.on("error", fail);
-      request.end(body);
-    });
+    const request = { ...this.#request(method, path, length), body, signal, timeoutMs: this.#timeoutMs };
+    const response = await sendRequest(request)
+      .then(readResponse)
+      .catch((cause: unknown) => this.#fail(method, path, cause));
+    if (isFiltered(response)) this.#onFiltered?.();
+    return response;
   }
 }
 
@@ -355,9 +346,7 @@ function parse<T>(response: ClientResponse): T {
 }
 
 async function readResponse(response: IncomingMessage): Promise<ClientResponse> {
-  const parts: Buffer[] = [];
-  for await (const part of response as AsyncIterable<Buffer>) parts.push(part);
-  return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };
+  return { status: response.statusCode ?? 0, headers: response.headers, body: await readBody(response) };
 }
 
 /** Returns a successful response. @throws API_RESPONSE, the server's code */
@@ -414,6 +403,11 @@ function unreachable(address: ApiAddress, cause: unknown): FabricError {
       details: { address: where, errno },
     },
   );
+}
+
+/** Whether the code is from OpenSSL's certificate verification (x509_vfy), the OpenSSL library, or Node's check of the name. */
+function isTlsFailure(errno: string): boolean {
+  return /^(?:ERR_(?:TLS|SSL|OSSL)|CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|EPROTO)/.test(errno);
 }
 
 function adviceOn({ kind }: ApiAddress, errno: string): string {

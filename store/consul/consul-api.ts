@@ -1,26 +1,21 @@
 /**
- * The Consul operations that the store needs, through the npm client: keys with check-and-set, transactions and
+ * The Consul operations that the store needs: keys with check-and-set, transactions and
  * blocking queries. Requests go first to the address that worked last, then to the others.
  *
  * Always holds: every request has a time limit. Reads are consistent (the leader is confirmed by a quorum), except for
  * blocking queries, which only signal when to read.
  */
-import { EventEmitter } from "node:events";
-import { Agent as HttpAgent } from "node:http";
-import { Agent as HttpsAgent } from "node:https";
-import Consul from "consul";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { tlsTrust } from "../../base/files/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { HttpTimeout } from "../../base/http/index.ts";
 import { storeClosed } from "../core/state-store.ts";
+import {
+  type ConsulAccess,
+  ConsulAgent,
+  type ConsulAnswer,
+  ConsulRefusal,
+  type ConsulRequest,
+} from "./consul-agent.ts";
 import type { ConsulLimits } from "./limits.ts";
-import { NameCache } from "./name-cache.ts";
-
-export interface ConsulAccess {
-  /** `HOST:PORT` */
-  readonly addresses: readonly string[];
-  readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
-  readonly token?: string;
-}
 
 interface Row {
   readonly Key: string;
@@ -46,22 +41,8 @@ export interface Guard {
   readonly index: number | undefined;
 }
 
-interface Failure extends Error {
-  readonly isResponse?: boolean;
-  readonly isTimeout?: boolean;
-  readonly response?: { readonly statusCode?: number; readonly body?: unknown };
-}
-
 /** Maximum number of operations in a Consul transaction. */
 const operationsMax = 64;
-
-export interface ConsulAgent {
-  readonly address: string;
-  readonly client: Consul;
-  readonly name: NameCache;
-}
-
-type Use<Result> = (consul: Consul, common: object) => Promise<Result>;
 
 export class ConsulApi {
   readonly agents: readonly ConsulAgent[];
@@ -69,31 +50,14 @@ export class ConsulApi {
   readonly #ending = new AbortController();
   #first = 0;
 
-  constructor({ addresses, tls, token }: ConsulAccess, limits: ConsulLimits) {
+  constructor(access: ConsulAccess, limits: ConsulLimits) {
     this.#limits = limits;
-    this.agents = addresses.map((address) => {
-      const { hostname, port } = new URL(`http://${address}`);
-      // The client would resolve an IPv6 address with its brackets; an option of the socket takes precedence over the
-      // request's.
-      const host = hostname.replace(/^\[(.*)\]$/, "$1");
-      const name = new NameCache(host);
-      const socket = { keepAlive: true, host, lookup: name.lookup };
-      const client = new Consul({
-        host: hostname,
-        port: Number(port || 80),
-        secure: tls !== undefined,
-        agent: tls ? new HttpsAgent({ ...socket, ...tls, ...tlsTrust(tls.ca) }) : new HttpAgent(socket),
-        defaults: { ...(token !== undefined && { token }) },
-      });
-      return { address, client, name };
-    });
+    this.agents = access.addresses.map((address) => new ConsulAgent(address, access));
   }
 
   async get(key: string): Promise<string | undefined> {
-    const row = await this.#ask(`read ${key}`, (consul, common) =>
-      consul.kv.get({ key, consistent: true, ...common } as { key: string }),
-    );
-    return (row as Row | undefined)?.Value ?? undefined;
+    const value = (await this.#read<Row>(`read ${key}`, key, "consistent=1")).json?.[0]?.Value;
+    return typeof value === "string" ? decodeValue(value) : undefined;
   }
 
   /** Reads these keys in one consistent snapshot; missing keys are left out. */
@@ -110,7 +74,7 @@ export class ConsulApi {
   ): Promise<ReadonlyMap<string, Found> | undefined> {
     const reads = keys.map((key) => ({ Verb: "get-tree", Key: key }));
     const operations = [...guards.map(checkOf), ...reads];
-    const { Results: results } = await this.#txn("read the log", operations, { consistent: true });
+    const { Results: results } = await this.#txn("read the log", operations, "?consistent=1");
     if (!results) return undefined;
     const rows = results.map(({ KV }) => KV).filter(({ Key }) => keys.includes(Key));
     return new Map(
@@ -119,20 +83,13 @@ export class ConsulApi {
   }
 
   async keys(prefix: string): Promise<readonly string[]> {
-    const keys = await this.#ask(`list ${prefix}`, (consul, common) =>
-      consul.kv.keys({ key: prefix, consistent: true, ...common } as { key: string }).catch(missingKeys),
-    );
-    return (keys as readonly string[] | undefined) ?? [];
+    return (await this.#read<string>(`list ${prefix}`, prefix, "keys=true&consistent=1")).json ?? [];
   }
 
   /** Returns the keys below the prefix, each with Consul's index of its last change. */
   async indexes(prefix: string): Promise<ReadonlyMap<string, number>> {
-    const rows = await this.#ask(`list ${prefix}`, (consul, common) =>
-      consul.kv.get({ key: prefix, recurse: true, ...common }),
-    );
-    return new Map(
-      ((rows ?? []) as unknown as readonly Row[]).map(({ Key, ModifyIndex }) => [Key, ModifyIndex]),
-    );
+    const { json: rows = [] } = await this.#read<Row>(`list ${prefix}`, prefix, "recurse=true");
+    return new Map(rows.map(({ Key, ModifyIndex }) => [Key, ModifyIndex]));
   }
 
   /** Resolves when the key may have changed since the index, or after a time limit. */
@@ -142,29 +99,17 @@ export class ConsulApi {
     signal: AbortSignal,
   ): Promise<{ readonly index: string; readonly found?: Found }> {
     signal.throwIfAborted();
-    const cancel = Object.assign(new EventEmitter(), { includeResponse: true });
-    const onAbort = () => cancel.emit("cancel");
-    signal.addEventListener("abort", onAbort, { once: true });
-    try {
-      const wait = `${this.#limits.waitMs}ms`;
-      const options = { key, ctx: cancel, timeout: this.#limits.waitMs * 1.1 + 1000, index, wait };
-      const answer = (await this.#ask(
-        `wait for ${key}`,
-        async (consul) => consul.kv.get(options).catch(missing),
-        signal,
-      )) as unknown as readonly [{ headers: Record<string, string> }, Row | undefined];
-      const row = answer[1];
-      const reached = answer[0].headers["x-consul-index"] ?? "0";
-      if (typeof row?.Value !== "string") return { index: reached };
-      return { index: reached, found: { value: row.Value, index: row.ModifyIndex } };
-    } finally {
-      signal.removeEventListener("abort", onAbort);
-    }
+    const { waitMs } = this.#limits;
+    const more = { timeoutMs: waitMs * 1.1 + 1000, signal };
+    const answer = await this.#read<Row>(`wait for ${key}`, key, `index=${index}&wait=${waitMs}ms`, more);
+    const row = answer.json?.[0];
+    if (typeof row?.Value !== "string") return { index: answer.index };
+    return { index: answer.index, found: { value: decodeValue(row.Value), index: row.ModifyIndex } };
   }
 
   /** Creates the key unless it exists. */
   async create(key: string, value: string): Promise<boolean> {
-    return (await this.#put({ key, value, cas: 0 })) === true;
+    return (await this.#put(key, value, "?cas=0")).json === true;
   }
 
   /**
@@ -194,7 +139,7 @@ export class ConsulApi {
   }
 
   async set(key: string, value: string): Promise<void> {
-    await this.#put({ key, value });
+    await this.#put(key, value);
   }
 
   async delete(keys: readonly string[]): Promise<void> {
@@ -222,11 +167,19 @@ export class ConsulApi {
 
   close(): void {
     this.#ending.abort();
-    for (const { client } of this.agents) (client as Consul & { destroy(): void }).destroy();
+    for (const agent of this.agents) agent.close();
   }
 
-  #put(options: { key: string; value: string; cas?: number }): Promise<unknown> {
-    return this.#ask(`write ${options.key}`, (consul, common) => consul.kv.set({ ...options, ...common }));
+  #read<Item>(action: string, key: string, query: string, more: Partial<ConsulRequest> = {}) {
+    return this.#ask<readonly Item[]>(action, {
+      path: `kv/${encodeURIComponent(key)}?${query}`,
+      expected: 404,
+      ...more,
+    });
+  }
+
+  #put(key: string, body: string, query = "") {
+    return this.#ask<boolean>(`write ${key}`, { path: `kv/${encodeURIComponent(key)}${query}`, body });
   }
 
   /** Runs each key's operations, skipping keys that Consul refuses. Returns the keys that succeeded. */
@@ -250,58 +203,56 @@ export class ConsulApi {
   }
 
   /** Returns no results when the transaction did not apply. */
-  #txn(action: string, operations: readonly object[], options: object = {}): Promise<Results> {
-    const body = operations.map((operation) => ({ KV: operation }));
-    return this.#ask(action, async (consul, common) => {
-      const conflict = (error: Failure): Results => {
-        if (error.response?.statusCode !== 409) throw error;
-        const errors = errorsOf(error.response.body);
-        // Consul's transactions report a missing permission as a conflict.
-        const denial = errors.find(({ What = "" }) => /permission denied/i.test(What));
-        if (denial) throw denied(action, denial.What, error);
-        return { Errors: errors };
-      };
-      const answer = consul.transaction.create(body as never, { ...options, ...common } as never);
-      return (await answer.catch(conflict)) as Results;
+  async #txn(action: string, operations: readonly object[], query = ""): Promise<Results> {
+    const body = JSON.stringify(operations.map((operation) => ({ KV: operation })));
+    const { status, json } = await this.#ask<Results | null>(action, {
+      path: `txn${query}`,
+      body,
+      expected: 409,
     });
+    if (status === 200) return json ?? {};
+    const errors = json?.Errors ?? [];
+    // Consul's transactions report a missing permission as a conflict.
+    const denial = errors.find(({ What = "" }) => /permission denied/i.test(What));
+    if (denial) throw denied(action, denial.What);
+    return { Errors: errors };
   }
 
   /** Tries each address once. @throws STORE_UNAVAILABLE, STORE_DENIED */
-  async #ask<Result>(action: string, use: Use<Result>, signal?: AbortSignal): Promise<Result> {
-    let last: Failure | undefined;
+  async #ask<Json>(action: string, request: ConsulRequest): Promise<ConsulAnswer<Json>> {
+    let last: unknown = new Error("no response");
     const first = this.#first;
     for (let tried = 0; tried < this.agents.length; tried++) {
       const at = (first + tried) % this.agents.length;
       try {
-        return await this.#askAgent(this.agents[at] as ConsulAgent, use);
+        return await this.#askAgent(this.agents[at] as ConsulAgent, request);
       } catch (error) {
-        if (isFabricError(error)) throw error;
-        last = error as Failure;
-        if (last.response?.statusCode === 403) throw denied(action, last.response.body, last);
+        last = error;
+        if (error instanceof ConsulRefusal && error.status === 403)
+          throw denied(action, error.message, error);
         if (this.#ending.signal.aborted) throw storeClosed(`${action} of Consul`);
-        if (signal?.aborted) break;
+        if (request.signal?.aborted) break;
         // Concurrent requests fail at the same agent, and must not skip the next one.
         if (this.#first === at) this.#first = (at + 1) % this.agents.length;
       }
     }
-    throw new FabricError("STORE_UNAVAILABLE", `${action} of Consul: ${last?.message ?? "no response"}`, {
+    throw new FabricError("STORE_UNAVAILABLE", `${action} of Consul: ${messageOf(last)}`, {
       fix: "check its agents and the network",
       cause: last,
     });
   }
 
   /** Repeats a request that timed out with more time, if the agent responds to a small one: the path is only slow. */
-  async #askAgent<Result>({ client, name }: ConsulAgent, use: Use<Result>): Promise<Result> {
+  async #askAgent<Json>(agent: ConsulAgent, request: ConsulRequest): Promise<ConsulAnswer<Json>> {
     const { attemptTimeoutMs, responseTimeoutMs, slowTimeoutMs } = this.#limits;
-    await name.known();
+    await agent.name.known();
     this.#ending.signal.throwIfAborted();
     try {
-      return await use(client, { timeout: attemptTimeoutMs });
+      return await agent.ask({ timeoutMs: attemptTimeoutMs, ...request });
     } catch (error) {
-      if (!(error as Failure).isTimeout) throw error;
-      const leader = await client.status.leader({ timeout: responseTimeoutMs } as never).catch(() => "");
-      if (!leader) throw error;
-      return use(client, { timeout: slowTimeoutMs });
+      if (!(error instanceof HttpTimeout && (await agent.leader(responseTimeoutMs).catch(() => ""))))
+        throw error;
+      return agent.ask({ timeoutMs: slowTimeoutMs, ...request });
     }
   }
 }
@@ -312,7 +263,7 @@ function checkOf({ key, index }: Guard): object {
     : { Verb: "check-index", Key: key, Index: index };
 }
 
-function denied(action: string, why: unknown, cause: Error): FabricError {
+function denied(action: string, why: unknown, cause?: Error): FabricError {
   return new FabricError("STORE_DENIED", `${action} of Consul: ${String(why)}`, {
     fix: "grant the token of --store-secret the prefix",
     cause,
@@ -327,25 +278,10 @@ function decodeValue(value: string | null): string {
   return Buffer.from(value ?? "", "base64").toString();
 }
 
-function errorsOf(body: unknown): NonNullable<Results["Errors"]> {
-  return (typeof body === "object" ? (body as Results | null)?.Errors : undefined) ?? [];
-}
-
 function notApplied(action: string): FabricError {
   return new FabricError(
     "STORE_UNAVAILABLE",
     `${action} of Consul: the request was refused without a reason`,
     { fix: "check Consul's log" },
   );
-}
-
-/** A missing key also has an index. */
-function missing(error: Failure): never {
-  if (error.response?.statusCode === 404) return [error.response, undefined] as never;
-  throw error;
-}
-
-function missingKeys(error: Failure): string[] {
-  if (error.response?.statusCode === 404) return [];
-  throw error;
 }

@@ -37,7 +37,8 @@ import type {
   WatchBatch,
 } from "../store.ts";
 import { Appender } from "./appender.ts";
-import { type ConsulAccess, ConsulApi } from "./consul-api.ts";
+import type { ConsulAccess } from "./consul-agent.ts";
+import { ConsulApi } from "./consul-api.ts";
 import { HoldWatch, stages } from "./hold.ts";
 import { identify, isRename, renameStore, sealStore } from "./identity.ts";
 import { expireLeases } from "./lease-expiry.ts";

@@ -5,9 +5,10 @@
  *
  * Consul's autopilot removes a dead server within seconds. It stays expected here until another one replaces it.
  */
-import type Consul from "consul";
 import type { StoreMember } from "../store.ts";
-import type { ConsulAgent } from "./consul-api.ts";
+import { type ConsulAgent, ConsulRefusal } from "./consul-agent.ts";
+
+type Agent = Pick<ConsulAgent, "address" | "ask" | "leader">;
 
 interface ServerInstance {
   readonly Node: { readonly Address: string };
@@ -15,29 +16,29 @@ interface ServerInstance {
 }
 
 export class MemberProbe {
-  readonly #agents: readonly Pick<ConsulAgent, "address" | "client">[];
+  readonly #agents: readonly Agent[];
   /** Consul's servers, including those that it removed without a replacement. */
   #expected: readonly string[] = [];
 
-  constructor(agents: readonly Pick<ConsulAgent, "address" | "client">[]) {
+  constructor(agents: readonly Agent[]) {
     this.#agents = agents;
   }
 
-  async members(timeout: number): Promise<readonly StoreMember[]> {
+  async members(timeoutMs: number): Promise<readonly StoreMember[]> {
     const agents = this.#agents;
     const probed = await Promise.all(
-      agents.map(async ({ address, client }) => ({ address, state: await agentState(client, timeout) })),
+      agents.map(async (agent) => ({ address: agent.address, state: await agentState(agent, timeoutMs) })),
     );
-    const client = agents.find((_, at) => probed[at]?.state === "answering")?.client;
-    const peers = await client?.status.peers({ timeout } as never).catch(() => undefined);
-    if (!client || !peers) return probed;
+    const agent = agents.find((_, at) => probed[at]?.state === "answering");
+    const peers = agent && (await listOf<string>(agent, "status/peers", timeoutMs));
+    if (!agent || !peers) return probed;
     const missing = Math.max(0, this.#expected.length - peers.length);
     const removed = this.#expected.filter((peer) => !peers.includes(peer)).slice(0, missing);
     this.#expected = [...peers, ...removed];
     if (this.#expected.length <= agents.length) return probed;
     const failing = probed.filter(({ state }) => state !== "answering");
     const servers = [
-      ...(await serverStates(client, peers, timeout)),
+      ...(await serverStates(agent, peers, timeoutMs)),
       ...removed.map((address) => ({ address, state: "silent" as const })),
     ];
     const isListed = (server: StoreMember) =>
@@ -46,20 +47,23 @@ export class MemberProbe {
   }
 }
 
-function agentState(client: Consul, timeout: number): Promise<StoreMember["state"]> {
-  return client.status.leader({ timeout } as never).then(
+function agentState(agent: Agent, timeoutMs: number): Promise<StoreMember["state"]> {
+  return agent.leader(timeoutMs).then(
     (leader) => (leader ? "answering" : "leaderless"),
-    (error: { readonly isResponse?: boolean }) => (error.isResponse ? "leaderless" : "silent"),
+    (error: unknown) => (error instanceof ConsulRefusal ? "leaderless" : "silent"),
   );
 }
 
+async function listOf<Item>(agent: Agent, path: string, timeoutMs: number) {
+  return (await agent.ask<readonly Item[]>({ path, timeoutMs }).catch(() => undefined))?.json;
+}
+
 async function serverStates(
-  client: Consul,
+  agent: Agent,
   peers: readonly string[],
-  timeout: number,
+  timeoutMs: number,
 ): Promise<StoreMember[]> {
-  const asking = client.health.service({ service: "consul", timeout } as { service: string });
-  const instances = (await asking.catch(() => [])) as readonly ServerInstance[];
+  const instances = (await listOf<ServerInstance>(agent, "health/service/consul", timeoutMs)) ?? [];
   return peers.map((address) => {
     const instance = instances.find(({ Node }) => Node.Address === hostOf(address));
     if (!instance) return { address, state: "unobserved" };

@@ -6,26 +6,20 @@ import { expect, test } from "vitest";
 import { productFiles } from "./source-files.ts";
 
 const opens =
-  /import \{[^}]*(?<!type )\b(?:createServer|createSocket|connect|request|get|spawn|Socket|Worker|watch)\b[^}]*\} from "node:(?:net|dgram|tls|https?|http2|child_process|worker_threads|fs)"/;
+  /import \{[^}]*(?<!type )\b(?:createServer|createSocket|connect|request|get|spawn|Socket|Worker|watch)\b[^}]*\} from "node:(?:net|dgram|tls|https?|http2|child_process|worker_threads|fs)"|getBuiltinModule\("node:http"\)/;
 const guards = /\bguard(?:Server|Events)\(/;
 /** An error there ends only a command. Each run of a check has its own guard (health/probes/probe-scope.ts). */
 const elsewhere = /^(?:cli|render|web|health\/probes)\//;
 
 const unguarded: Readonly<Record<string, readonly string[]>> = {
   "its listeners only collect bytes and settle a promise, whose user reads them": [
-    "api/access/login/provider.ts",
-    "api/client/client.ts",
+    "base/http/transport.ts",
     "bgp/bird-process.ts",
     "control/grpc/grpc-client.ts",
-    "daemon/server/replication/member/disk-watch.ts",
-    "daemon/server/replication/member/peer-port.ts",
-    "features/consul-move/host/local-consul.ts",
-    "features/kubernetes/client/transport.ts",
     "host/doctor/host-view.ts",
     "kernel/nft/nft-session.ts",
     "kernel/nft/nft.ts",
     "kernel/wireguard/userspace-device.ts",
-    "plugins/docker/engine/engine-client.ts",
   ],
   "it only tests whether an address is free or answers": [
     "daemon/agent/standby/part.ts",

@@ -15,7 +15,7 @@ const layers: readonly (readonly string[])[] = [
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy"],
-  ["base/tenancy"],
+  ["base/http", "base/tenancy"],
   ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],
   [
     "base/clock",
@@ -37,8 +37,13 @@ const reserved: readonly { readonly module: RegExp; readonly only: RegExp; reado
   { module: /^koffi$/, only: /^(kernel\/libc|dns\/fast)\//, because: "only these two folders call libc" },
   {
     module: /^@grpc\//,
-    only: /^(store\/etcd\/|health\/probes\/grpc-call)/,
+    only: /^store\/etcd\/grpc-/,
     because: "agents and servers use control/grpc",
+  },
+  {
+    module: /^node:https$/,
+    only: /^(base\/http\/|api\/http\/|health\/probes\/)/,
+    because: "clients use base/http",
   },
   { module: /^commander$/, only: /^cli\//, because: "only the command line parses the command line" },
   { module: /^pino$/, only: /^(daemon|cli)\//, because: "modules receive a log as a parameter" },

@@ -1,13 +1,8 @@
-/**
- * Requests to an identity provider, limited in time and size. Redirects are not followed. Uses node:https, because
- * `fetch` cannot take a certificate authority per request.
- */
+/** Requests to an identity provider, limited in time and size. Redirects are not followed. */
 import { X509Certificate } from "node:crypto";
-import { type IncomingMessage, request as requestHttp } from "node:http";
-import { request as requestHttps } from "node:https";
 import type * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
-import { tlsTrust } from "../../../base/files/index.ts";
+import { HttpTimeout, sendRequest } from "../../../base/http/index.ts";
 import { readAtMost } from "../../../base/text/index.ts";
 import type { BodyFields } from "../../http/body-fields.ts";
 import { invalidMethod, loginLimits } from "./verifier.ts";
@@ -49,7 +44,7 @@ export async function askProvider<Answer>(
   const text = await exchange(provider, body).catch((error: NodeJS.ErrnoException) => {
     if (error instanceof FabricError) throw error;
     throw providerFailed(
-      error.name === "AbortError" ? "did not respond in time" : `is unreachable (${error.code})`,
+      error instanceof HttpTimeout ? "did not respond in time" : `is unreachable (${error.code})`,
     );
   });
   try {
@@ -60,22 +55,20 @@ export async function askProvider<Answer>(
 }
 
 async function exchange({ url, ca, bearerToken }: Provider, body: object | undefined): Promise<string> {
-  const isHttps = url.startsWith("https:");
-  const options = {
+  const request = {
+    url,
+    ca,
+    body: JSON.stringify(body),
     method: body ? "POST" : "GET",
     headers: {
       ...(body && { "Content-Type": "application/json" }),
       ...(bearerToken && { Authorization: `Bearer ${bearerToken}` }),
     },
-    signal: AbortSignal.timeout(loginLimits.providerTimeoutMs),
+    timeoutMs: loginLimits.providerTimeoutMs,
     // Node gives up each address of a name but the last after this time, by default 250 ms.
     autoSelectFamilyAttemptTimeout: loginLimits.providerTimeoutMs / 8,
-    ...(isHttps && tlsTrust(ca)),
   };
-  const request = isHttps ? requestHttps : requestHttp;
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request(url, options, resolve).on("error", reject).end(JSON.stringify(body));
-  });
+  const response = await sendRequest(request);
   const bytes = await readAtMost(response, loginLimits.providerBytesMax);
   if (!bytes) throw providerFailed("sent too much data");
   const { statusCode } = response;

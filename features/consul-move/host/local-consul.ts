@@ -3,11 +3,11 @@
  * pass. The address is on this machine, so the certificate of HTTPS is not verified.
  */
 import { createHash } from "node:crypto";
-import { Agent, type IncomingMessage, type OutgoingHttpHeaders, request } from "node:http";
-import { Agent as TlsAgent } from "node:https";
-import { pipeline } from "node:stream/promises";
+import type { Agent, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
+import { connectionPool, sendRequest } from "../../../base/http/index.ts";
+import { readAtMost } from "../../../base/text/index.ts";
 import type { Answer, ConsulApi } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
 
@@ -40,7 +40,6 @@ export interface PassedRequest {
 export class LocalConsul implements ConsulApi {
   readonly name = "Consul";
   readonly #access: ConsulAccess;
-  readonly #url: URL;
   readonly #timeoutMs: number;
   readonly #agent: Agent;
 
@@ -48,18 +47,13 @@ export class LocalConsul implements ConsulApi {
   constructor(access: ConsulAccess, timeoutMs: number) {
     const { url, clientCert, clientKey } = access;
     this.#access = access;
-    this.#url = new URL(url);
     this.#timeoutMs = timeoutMs;
-    const pool = { keepAlive: true, maxFreeSockets: 16 };
-    this.#agent =
-      this.#url.protocol === "http:"
-        ? new Agent(pool)
-        : new TlsAgent({
-            ...pool,
-            rejectUnauthorized: false,
-            ...(clientCert && { cert: readPem("CONSUL_CLIENT_CERT", clientCert, "certificate") }),
-            ...(clientKey && { key: readPem("CONSUL_CLIENT_KEY", clientKey, "key") }),
-          });
+    const isTls = new URL(url).protocol !== "http:";
+    this.#agent = connectionPool(isTls, {
+      maxFreeSockets: 16,
+      ...(isTls && clientCert && { cert: readPem("CONSUL_CLIENT_CERT", clientCert, "certificate") }),
+      ...(isTls && clientKey && { key: readPem("CONSUL_CLIENT_KEY", clientKey, "key") }),
+    });
   }
 
   async request(
@@ -76,33 +70,20 @@ export class LocalConsul implements ConsulApi {
   }
 
   /** Resolves with the start of the response. @throws MOVE_CONSUL_UNREACHABLE */
-  pass({ body, client = "", signal, ...rest }: PassedRequest): Promise<IncomingMessage> {
-    const { protocol, hostname, port } = this.#url;
+  pass({ client = "", ...request }: PassedRequest): Promise<IncomingMessage> {
     const [high = 0, low = 0] = createHash("sha256").update(client).digest();
-    const localAddress = `${ownPrefix}${high}.${low}`;
-    const options = { ...rest, protocol, hostname, port, localAddress, agent: this.#agent };
-    return new Promise((resolve, reject) => {
-      const fail = (cause: unknown) => reject(this.#unreachable(cause));
-      const outgoing = request({ ...options, ...(signal && { signal }) }, resolve).on("error", fail);
-      if (typeof body === "object" && Symbol.asyncIterator in body) pipeline(body, outgoing).catch(fail);
-      else outgoing.end(body);
-    });
+    const route = { url: this.#access.url, localAddress: `${ownPrefix}${high}.${low}`, agent: this.#agent };
+    return sendRequest({ ...request, ...route, rejectUnauthorized: false }).catch((cause) =>
+      this.#fail(cause),
+    );
   }
 
   /** @throws MOVE_CONSUL_UNREACHABLE */
   async bodyOf(response: IncomingMessage): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    let bytes = 0;
-    try {
-      for await (const part of response as AsyncIterable<Buffer>) {
-        bytes += part.length;
-        if (bytes > consulMoveLimits.answerBytesMax) break;
-        parts.push(part);
-      }
-    } catch (cause) {
-      throw this.#unreachable(cause);
-    }
-    if (bytes <= consulMoveLimits.answerBytesMax) return Buffer.concat(parts);
+    const body = await readAtMost(response, consulMoveLimits.answerBytesMax).catch((cause) =>
+      this.#fail(cause),
+    );
+    if (body) return body;
     throw new FabricError(
       "MOVE_REQUEST_REFUSED",
       "read an answer of Consul: it exceeds the limit answerBytesMax",
@@ -124,10 +105,10 @@ export class LocalConsul implements ConsulApi {
     this.#agent.destroy();
   }
 
-  #unreachable(cause: unknown): FabricError {
+  #fail(cause: unknown): never {
     const errno = (cause as NodeJS.ErrnoException).code;
     const why = errno === "ABORT_ERR" ? "it does not answer in time" : messageOf(cause);
-    return new FabricError("MOVE_CONSUL_UNREACHABLE", `reach Consul at ${this.#access.url}: ${why}`, {
+    throw new FabricError("MOVE_CONSUL_UNREACHABLE", `reach Consul at ${this.#access.url}: ${why}`, {
       fix: "start Consul on this host",
       details: { errno },
       cause,

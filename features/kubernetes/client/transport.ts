@@ -5,11 +5,11 @@
  * After a 429 with `Retry-After`, requests for that path wait. Other paths go on, because the API server also answers so
  * while the cache of a single resource starts. A watch waits too, since it lists before it continues.
  */
-import type { IncomingMessage } from "node:http";
-import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import type { Agent, IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError, type Fault, isFabricError, messageOf } from "../../../base/errors/index.ts";
-import { printable, tlsTrust } from "../../../base/files/index.ts";
+import { printable } from "../../../base/files/index.ts";
+import { connectionPool, HttpTimeout, sendRequest } from "../../../base/http/index.ts";
 import { formatDuration, linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import type { CredentialSource } from "./credentials.ts";
 import type { KubernetesLimits } from "./limits.ts";
@@ -38,15 +38,15 @@ export class Transport {
   readonly #retryAfterMaxMs: number;
   /** By path without its query: the time, of `performance.now()`, before which no request is sent. */
   readonly #heldUntilMs = new Map<string, number>();
-  readonly #requests: HttpsAgent;
+  readonly #requests: Agent;
   /** Separate, because watches would occupy the connections of requests. */
-  readonly #streams = new HttpsAgent({ keepAlive: true, timeout: idleMs });
+  readonly #streams = connectionPool(true, { timeout: idleMs });
 
   constructor(credentials: CredentialSource, limits: KubernetesLimits) {
     this.#credentials = credentials;
     this.#bytesMax = limits.apiResponseBytesMax;
     this.#retryAfterMaxMs = limits.retryAfterMaxMs;
-    this.#requests = new HttpsAgent({ keepAlive: true, timeout: idleMs, maxSockets: limits.apiRequestsMax });
+    this.#requests = connectionPool(true, { timeout: idleMs, maxSockets: limits.apiRequestsMax });
   }
 
   /** Returns the JSON of the response. @throws every KUBERNETES_ code, FILES_READ_FAILED */
@@ -77,42 +77,31 @@ export class Transport {
 
   async #exchange<T>(
     request: ApiRequest,
-    agent: HttpsAgent,
+    agent: Agent,
     read: (response: IncomingMessage) => Promise<T>,
   ): Promise<T> {
-    const { action, method, path, body, timeoutMs } = request;
-    const { server, serverName, authority, token, cert, key } = this.#credentials();
-    const timeout = AbortSignal.timeout(timeoutMs);
-    const options = {
-      method,
-      agent,
-      headers: {
-        Accept: "application/json",
-        "User-Agent": "heddle",
-        ...(token !== undefined && { Authorization: `Bearer ${token}` }),
-        ...request.headers,
-      },
-      signal: AbortSignal.any([request.signal, timeout]),
-      ...tlsTrust(authority),
-      ...(cert !== undefined && { cert, key }),
-      ...(serverName !== undefined && { servername: serverName }),
+    const { action, path, timeoutMs, ...rest } = request;
+    const { server, serverName: servername, authority: ca, token, cert, key } = this.#credentials();
+    const headers = {
+      Accept: "application/json",
+      "User-Agent": "heddle",
+      ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+      ...request.headers,
     };
     try {
-      const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        requestHttps(server + path, options, resolve)
-          .on("socket", (socket) => socket.setKeepAlive(true, keepAliveMs))
-          .on("error", reject)
-          .end(body);
-      });
+      const tls = { ca, cert, key, servername };
+      const response = await sendRequest({ ...rest, ...tls, url: server + path, agent, headers, timeoutMs });
+      response.socket.setKeepAlive(true, keepAliveMs);
       const { statusCode = 0 } = response;
       if (statusCode >= 200 && statusCode < 300) return await read(response);
       if (statusCode === 429) this.#hold(request, Number(response.headers["retry-after"]));
       throw refusal(action, statusCode, parseJson(await this.#body(request, response)));
     } catch (cause) {
       if (isFabricError(cause)) throw cause;
-      const why = timeout.aborted
-        ? { summary: `did not respond within ${formatDuration(timeoutMs)}`, fix: checkServer }
-        : connectionFailure(cause);
+      const why =
+        cause instanceof HttpTimeout
+          ? { summary: `did not respond within ${formatDuration(timeoutMs)}`, fix: checkServer }
+          : connectionFailure(cause);
       throw new FabricError("KUBERNETES_UNAVAILABLE", `${action}: ${server} ${why.summary}`, {
         fix: why.fix,
         cause,

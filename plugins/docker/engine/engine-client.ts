@@ -3,9 +3,10 @@
  * unix socket of Docker or podman. Paths contain the API version that both sides support (api-version.ts).
  * Replies are limited in size and time, the event stream in the length of a line. No request starts an engine that is stopped.
  */
-import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
+import type { Agent, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { connectionPool, sendRequest } from "../../../base/http/index.ts";
 import { linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
@@ -86,7 +87,7 @@ export class EngineClient {
     this.socketPath = socketPath;
     this.#clock = clock;
     this.#limits = { ...engineLimits, ...limits };
-    this.#agent = new Agent({ keepAlive: true, maxSockets: this.#limits.requestsMax });
+    this.#agent = connectionPool(false, { maxSockets: this.#limits.requestsMax });
     this.#wouldStartEngine = watchActivation(socketPath);
   }
 
@@ -338,51 +339,42 @@ export class EngineClient {
    * Resolves when the header of the response has arrived. The same time limit applies to a complete reply,
    * but not to a stream.
    */
-  #ask(
+  async #ask(
     path: string,
     outer: AbortSignal | undefined,
     kind: RequestKind,
     body?: object,
   ): Promise<IncomingMessage> {
-    // It fails in a later tick, like a connection, so that `#api` does not keep the failure.
-    if (this.#wouldStartEngine())
-      return Promise.resolve().then(() =>
-        Promise.reject(this.#unreachable(path, new Error("it is stopped"))),
-      );
-    return new Promise((resolve, reject) => {
-      const timeout = new AbortController();
-      const signal = AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]);
-      const { startTimeoutMs, requestTimeoutMs } = this.#limits;
-      const timer = this.#clock.setTimer(
-        kind === "answer" || kind === "stream" ? requestTimeoutMs : startTimeoutMs,
-        () => timeout.abort(),
-      );
-      const req = request({
-        socketPath: this.socketPath,
-        path,
-        method: kind === "DELETE" ? kind : body || kind === "start" ? "POST" : "GET",
-        headers: { host: "docker", ...(body && { "content-type": "application/json" }) },
-        signal,
-        ...(kind === "answer" && { agent: this.#agent }),
-      });
-      req.on("error", (cause) => {
-        timer.cancel();
-        const api = this.#api;
-        reject(this.#unreachable(path, cause));
-        // A request that its caller ended says nothing about the engine.
-        if (outer?.aborted) this.#api = api;
-      });
-      req.once("response", (response) => {
-        if (kind === "stream") timer.cancel();
-        else response.once("close", () => timer.cancel());
-        const { statusCode = 0 } = response;
-        if (expectedStatuses[kind].includes(statusCode)) return resolve(response);
-        response.destroy();
-        timer.cancel();
-        reject(unreadable(path, `status ${statusCode}`));
-      });
-      req.end(body instanceof Uint8Array ? body : body && JSON.stringify(body));
+    if (this.#wouldStartEngine()) {
+      // It fails in a later tick, like a connection, so that `#api` does not keep the failure.
+      await Promise.resolve();
+      throw this.#unreachable(path, new Error("it is stopped"));
+    }
+    const timeout = new AbortController();
+    const { startTimeoutMs, requestTimeoutMs } = this.#limits;
+    const timeoutMs = kind === "answer" || kind === "stream" ? requestTimeoutMs : startTimeoutMs;
+    const timer = this.#clock.setTimer(timeoutMs, () => timeout.abort());
+    const response = await sendRequest({
+      socketPath: this.socketPath,
+      path,
+      method: kind === "DELETE" ? kind : body || kind === "start" ? "POST" : "GET",
+      headers: { host: "docker", ...(body && { "content-type": "application/json" }) },
+      body: body instanceof Uint8Array ? body : body && JSON.stringify(body),
+      signal: AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]),
+      agent: kind === "answer" ? this.#agent : undefined,
+    }).catch((cause: unknown) => {
+      timer.cancel();
+      const api = this.#api;
+      const error = this.#unreachable(path, cause);
+      // A request that its caller ended says nothing about the engine.
+      if (outer?.aborted) this.#api = api;
+      throw error;
     });
+    if (kind === "stream") timer.cancel();
+    else response.once("close", () => timer.cancel());
+    if (expectedStatuses[kind].includes(response.statusCode ?? 0)) return response;
+    response.destroy();
+    throw unreadable(path, `status ${response.statusCode}`);
   }
 
   #unreachable(path: string, cause: unknown): FabricError {

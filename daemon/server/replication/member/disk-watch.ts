@@ -6,10 +6,9 @@
  * Source: `etcd_disk_wal_fsync_duration_seconds` in etcd's page on metrics.
  */
 import { writeFile } from "node:fs/promises";
-import { get } from "node:https";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { detach } from "../../../../base/defects/index.ts";
+import { readBody, sendRequest } from "../../../../base/http/index.ts";
 import { clientUrl } from "./addresses.ts";
 import { type ClusterView, isUp } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
@@ -74,14 +73,8 @@ export class DiskWatch {
 
   async #readMetrics(): Promise<string> {
     const { listenAddress: address, options } = this.#local;
-    const signal = AbortSignal.timeout(options.limits.probeMs);
-    const request = { ...(await this.#local.credentials()), agent: false, signal };
-    return new Promise((resolve, reject) => {
-      get(`${clientUrl(address)}/metrics`, request, (response) => resolve(text(response))).on(
-        "error",
-        reject,
-      );
-    });
+    const request = { ...(await this.#local.credentials()), agent: false, timeoutMs: options.limits.probeMs };
+    return String(await readBody(await sendRequest({ ...request, url: `${clientUrl(address)}/metrics` })));
   }
 
   #tryFlush(): void {

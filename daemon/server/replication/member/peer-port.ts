@@ -4,11 +4,9 @@
  * answer also proves that no NAT is in between.
  */
 
-import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
-import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import type { Ip } from "../../../../base/addr/index.ts";
+import { readBody, sendRequest } from "../../../../base/http/index.ts";
 import { addressIn, peerUrl } from "./addresses.ts";
 import type { KnownMember } from "./member-directory.ts";
 
@@ -25,13 +23,10 @@ export function askPeer(
   tls: { readonly ca: string; readonly cert: string; readonly key: string },
   timeoutMs: number,
 ): Promise<PeerAnswer | undefined> {
-  const options = { ...tls, agent: false, signal: AbortSignal.timeout(timeoutMs) };
-  return new Promise<IncomingMessage>((resolve, reject) => {
-    get(`${peerUrl(address)}/members`, options, resolve).on("error", reject);
-  })
+  return sendRequest({ ...tls, url: `${peerUrl(address)}/members`, agent: false, timeoutMs })
     .then(async (response) => {
       const name = String((response.socket as TLSSocket).getPeerCertificate().subject.CN);
-      const listed: readonly Listed[] = JSON.parse(await text(response), withExactIds);
+      const listed: readonly Listed[] = JSON.parse(String(await readBody(response)), withExactIds);
       return { name, members: listed.map(memberOf) };
     })
     .catch(() => undefined);

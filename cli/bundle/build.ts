@@ -129,6 +129,8 @@ async function write(root: string, directory: string): Promise<void> {
     tsconfig: false,
     // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
     resolve: { mainFields: ["module", "main"] },
+    // grpc-js needs it only for services that Heddle does not use.
+    external: ["@grpc/proto-loader"],
     treeshake: { moduleSideEffects: (_, isExternal) => (isExternal ? false : undefined) },
     // An inlined constant would hide its source from reach.ts.
     optimization: { inlineConst: false },

@@ -75,6 +75,7 @@ async function startNode() {
   const parts = await Parts.run(list, {
     options,
     kernel,
+    tables: [],
     startServer: undefined,
     clock: systemClock,
     log,

@@ -224,7 +224,8 @@ export interface Kernel {
   /**
    * Runs one ruleset as one atomic transaction: libnftables-json(5), or text in the language of nft(8) for what the
    * JSON of some versions cannot express, such as maps to addresses with ports. `isFrequent`: more small changes will
-   * follow, so an nft process stays for them; text must then have one whole command per line.
+   * follow, so an nft process stays for them; text must then have one whole command per line. Heddle's own tables change only
+   * through their keeper (overlay/tables).
    */
   nftApply(commands: readonly unknown[] | string, options?: { readonly isFrequent: boolean }): Promise<void>;
   /**

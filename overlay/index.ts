@@ -6,7 +6,8 @@
  * - `endpoint/`: the interface of one container
  * - `host/`: the host's settings that Heddle needs, their original values, and how they are restored
  * - `path/`: finds the nodes that can be reached without the tunnel
- * - `nft/`: the tables of a node; `policy/` and `service-addresses/` add their rules
+ * - `nft/`: the rules of a node's own tables
+ * - `tables/`: the keeper, which alone changes Heddle's nftables tables
  */
 
 export { localTable, mainTable } from "../kernel/index.ts";
@@ -63,14 +64,15 @@ export {
   wireguardPeersLink,
 } from "./entry/ownership.ts";
 export type { TableEntry } from "./entry/table-entry.ts";
+export { declared as fastPathDeclared } from "./fast-path/declared.ts";
 export {
   type FastPathStatus,
   type FastPathUnknown,
   type FormerSettings,
-  fastPathTable,
   loadFastPath,
   loadFastPathRemoval,
 } from "./fast-path/index.ts";
+export { declared as flowsDeclared } from "./flows/declared.ts";
 export {
   type CrowdedKind,
   type CrowdedTable,
@@ -115,10 +117,9 @@ export type { BudgetSource } from "./path/probe-budget.ts";
 export { answerLogGroup } from "./path/probe-marks.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
 export { unsampledAuditMark } from "./policy/audit-recording.ts";
+export { declared as policyDeclared } from "./policy/declared.ts";
 export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
-export { policyTableName } from "./policy/filter-table.ts";
 export { PolicyFilter } from "./policy/policy-filter.ts";
-export { crowdedTableName, endedTableName, refusingTables } from "./policy/script.ts";
 export type { KernelFailure } from "./problem.ts";
 export {
   type LanAnnouncer,
@@ -132,10 +133,11 @@ export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
 export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
+export { declared as servicesDeclared } from "./service-addresses/declared.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
-export { servicesTableName } from "./service-addresses/script.ts";
 export type { NetworkTargets, ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
 export { readServiceRanges } from "./service-addresses/service-routes.ts";
+export * from "./tables/index.ts";
 export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {

@@ -10,7 +10,7 @@ export type { EngineAccess } from "./engine-access.ts";
 export type { EtcdAdmin, EtcdStatus, ListedMember } from "./etcd/admin.ts";
 export type { EtcdStore } from "./etcd/etcd-store.ts";
 export { etcdLimits } from "./etcd/limits.ts";
-export { etcdPorts, etcdTableName } from "./etcd-ports.ts";
+export { etcdPorts } from "./etcd-ports.ts";
 export { fencedStore } from "./fenced-store.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
 export { levelIn, levelItem, levelKey, levels, upgradePrefix } from "./level.ts";

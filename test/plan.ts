@@ -82,6 +82,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
   ],
   timed: [
     "overlay/policy/filter-under-load.test.ts",
+    "test/e2e/tables.test.ts",
     "overlay/service-addresses/balancer-under-load.test.ts",
     "test/e2e/tenants.test.ts",
     "test/long/ageing.test.ts",

@@ -9,7 +9,7 @@
 import type { ApiHandler, LocalBackend } from "../../api/index.ts";
 import type { ContainerExec } from "../../health/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { KernelFailure } from "../../overlay/index.ts";
+import type { DeclaredTable, KernelFailure } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { HostPort } from "../process/host-port.ts";
 import type { AgentOptions } from "../process/options.ts";
@@ -24,6 +24,8 @@ import type { TenantHooks } from "./tenants/hooks.ts";
 export interface AgentContext extends ProcessContext {
   readonly options: AgentOptions;
   readonly kernel: Kernel;
+  /** All of Heddle's nftables tables, whether or not they exist. */
+  readonly tables: readonly DeclaredTable[];
   /** Present with `heddle up`. Only `ownServerPart` calls it, and has the server as its value. */
   readonly startServer: (() => Promise<LocalServer>) | undefined;
 }
@@ -51,6 +53,8 @@ export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, H
 }
 
 export interface AgentPart<Value = unknown> extends Part<AgentContext, AgentHooks, Value> {
+  /** The `declared.ts` of its feature, which one of the feature's parts names. A purge removes its tables. */
+  readonly declared?: { readonly tables?: Readonly<Record<string, DeclaredTable>> };
   /**
    * Returns what `heddle down --purge` does for this part. It runs in the command's process, where no part is open.
    * All parts are asked before anything is removed, so this function only reads.
@@ -79,9 +83,13 @@ export interface Purge {
   readonly files?: readonly string[];
 }
 
+export function declaredTables(parts: readonly AgentPart[]): readonly DeclaredTable[] {
+  return parts.flatMap(({ declared }) => Object.values(declared?.tables ?? {}));
+}
+
 /** Declares a part. It runs once it has a line in features/agent-parts.ts. */
 export function agentPart<Needed extends Needs<AgentContext, AgentHooks>, Value = undefined>(
-  part: PartDefinition<AgentContext, AgentHooks, Needed, Value> & Pick<AgentPart, "purge">,
+  part: PartDefinition<AgentContext, AgentHooks, Needed, Value> & Pick<AgentPart, "declared" | "purge">,
 ): AgentPart<Value> {
   return part;
 }

@@ -4,10 +4,11 @@
  */
 import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
+import { coreTables } from "../../overlay/index.ts";
 import type { AgentOptions } from "../process/options.ts";
 import { Parts } from "../process/part.ts";
 import { startOrUnwind } from "../process/teardown.ts";
-import type { AgentContext, AgentPart } from "./agent-part.ts";
+import { type AgentContext, type AgentPart, declaredTables } from "./agent-part.ts";
 import { connectionPart } from "./connection/part.ts";
 import { dataplanePart } from "./dataplane/part.ts";
 
@@ -34,7 +35,8 @@ export function startAgent(
     teardown.add("kernel", () => kernel.close());
     // A copy, so that the status does not list the runners of a server in the same process again.
     const clock = { ...systemClock };
-    const parts = await Parts.run(list, { options, kernel, startServer, clock, log, teardown });
+    const tables = [...Object.values(coreTables), ...declaredTables(list)];
+    const parts = await Parts.run(list, { options, kernel, tables, startServer, clock, log, teardown });
     const { client } = parts.get(connectionPart);
     const { connected, error } = client.state;
     const hasJoined = connected || parts.get(dataplanePart).worksAlone;

@@ -13,7 +13,7 @@ export async function openGuard(
   applied: () => KindSources | undefined,
   inherits: boolean,
 ): Promise<TableGuard> {
-  const table = new (await loadCrowdedTable())(kernel, inherits);
+  const table = new (await loadCrowdedTable())(kernel, clock);
   const host = systemHost();
   return new TableGuard({ kernel, table, size: () => readTableSize(host), applied, clock, log, inherits });
 }

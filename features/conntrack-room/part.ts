@@ -6,7 +6,8 @@ import { counter, gauge, problemRows } from "../../api/index.ts";
 import { every } from "../../base/clock/index.ts";
 import { agentPart } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
-import { crowdedTableName, type NodeDesired, nftFamily } from "../../overlay/index.ts";
+import { hasTable, type NodeDesired } from "../../overlay/index.ts";
+import { declared } from "../conntrack/declared.ts";
 import type { TableGuard } from "./table-guard.ts";
 
 /** The guard starts when the table has this part of its entries, early enough to follow a table that fills in two seconds. */
@@ -32,7 +33,7 @@ export const conntrackRoomPart = agentPart({
         applied = state;
       },
       async serve() {
-        await watch(!!(await kernel.nftTable(nftFamily, crowdedTableName).catch(() => undefined)));
+        await watch(await hasTable(kernel, declared.tables.crowded));
         const timer = every(1000, clock, () => (opening = watch()));
         teardown.add("conntrack room", async () => {
           timer.cancel();

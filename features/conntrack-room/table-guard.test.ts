@@ -76,6 +76,7 @@ async function guarded(start: Use, inherits = false) {
       },
     },
     table: {
+      close: async () => undefined,
       async refuse(refused) {
         node.refused = (refused as ConnectionKind[]).map(({ network, direction }) =>
           direction === "to" ? `to ${network}` : network,

@@ -27,7 +27,7 @@ const shortestIntervalMs = 50;
 
 export interface TableGuardOptions {
   readonly kernel: Pick<Kernel, "addresses" | "sampleFlows">;
-  readonly table: Pick<CrowdedTable, "refuse">;
+  readonly table: Pick<CrowdedTable, "refuse" | "close">;
   readonly size: () => TableSize;
   /** Returns the state that the node has applied; undefined before the first one. */
   readonly applied: () => KindSources | undefined;
@@ -63,8 +63,9 @@ export class TableGuard {
   }
 
   /** A refusal stays in the kernel until its timeout, so that it covers a restart. */
-  close(): Promise<void> {
-    return this.#runner.close();
+  async close(): Promise<void> {
+    await this.#runner.close();
+    await this.#options.table.close();
   }
 
   problems(): Problem[] {

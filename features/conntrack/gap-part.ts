@@ -6,17 +6,13 @@
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { agentPart, dataplanePart } from "../../daemon/agent/index.ts";
-import {
-  endedTableName,
-  type GapCloser,
-  loadGapCloser,
-  type NodeDesired,
-  nftFamily,
-} from "../../overlay/index.ts";
+import { type GapCloser, hasTable, loadGapCloser, type NodeDesired } from "../../overlay/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
+import { declared } from "./declared.ts";
 
 export const gapPart = agentPart({
   name: "flows after a repair",
+  declared,
   needs: { dataplane: dataplanePart, policies: policyPart },
   open({ kernel, clock, log, teardown }, { dataplane, policies }) {
     let applied: NodeDesired | undefined;
@@ -76,8 +72,7 @@ export const gapPart = agentPart({
     });
     return {
       async start() {
-        const inherited = await kernel.nftTable(nftFamily, endedTableName).catch(() => undefined);
-        if (inherited) use((opened) => opened.inherit());
+        if (await hasTable(kernel, declared.tables.ended)) use((opened) => opened.inherit());
       },
       applied(state, isRulesetReplaced) {
         const before = applied;

@@ -20,6 +20,7 @@ import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } fro
 import { containerRoutesPart } from "../container-routes/part.ts";
 import { openServicesPart } from "../open-access/agent/part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
+import { declared } from "./declared.ts";
 import { openDockerNetwork } from "./docker-network.ts";
 import { openEngineDns } from "./engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
@@ -83,6 +84,7 @@ export const dockerDriverPart = agentPart({
 
 export const registrarPart = agentPart({
   name: "docker",
+  declared,
   needs: {
     node: nodePart,
     underlay: underlayPart,
@@ -188,18 +190,6 @@ export const registrarPart = agentPart({
       // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
       admit: async ({ handover, addresses }) =>
         handover && isConnected() ? ownDns.expect(addresses) : undefined,
-    };
-  },
-  async purge({ kernel }) {
-    const { ownDnsTable, removal } = await import("./own-dns/table.ts");
-    const { family, table } = ownDnsTable;
-    // Only an agent that was killed leaves it.
-    if (!(await kernel.nftTable(family, table))) return {};
-    return {
-      async undo(isDryRun) {
-        if (!isDryRun) await kernel.nftApply(removal);
-        return [`nft delete table ${family} ${table}`];
-      },
     };
   },
 });

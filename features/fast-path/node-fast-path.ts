@@ -56,6 +56,7 @@ async function turnOn(context: AgentContext, underlay: () => readonly Ip[]): Pro
     former: formerSettings(options.dataDir, kernel),
     readFirewall: async () =>
       readUnknownRules(systemHost(), {
+        ownTables: context.tables,
         tunnelPort: options.vxlanPort,
         harmless: options.fastPathHarmless ?? [],
         emptyLegacyTables: (await kernel.trafficControl?.())?.emptyLegacyTables() ?? [],

@@ -1,10 +1,12 @@
 /** The part behind `--fast-path`. Without that option it only removes what an earlier agent has left. */
 import { agentPart, underlayPart } from "../../daemon/agent/index.ts";
+import { declared } from "./declared.ts";
 import type { NodeFastPath } from "./node-fast-path.ts";
 import { turnOffFastPath, wasFastPathOn } from "./turn-off.ts";
 
 export const fastPathPart = agentPart({
   name: "fast path",
+  declared,
   needs: { underlay: underlayPart },
   open(context, { underlay }) {
     const { options, kernel } = context;

@@ -1,14 +1,14 @@
 /** Removes the fast path of an earlier agent: for a start without the option and for a purge. */
 import { existsSync, rmSync } from "node:fs";
 import type { Kernel } from "../../kernel/index.ts";
-import { fastPathTable, loadFastPathRemoval } from "../../overlay/index.ts";
+import { hasTable, loadFastPathRemoval } from "../../overlay/index.ts";
+import { declared } from "./declared.ts";
 import { formerSettings, formerSettingsPath } from "./former-settings.ts";
 
 export async function wasFastPathOn(kernel: Kernel, dataDir: string): Promise<boolean> {
   if (existsSync(formerSettingsPath(dataDir))) return true;
   // A missing `nft` is for the reconciler to report.
-  const table = await kernel.nftTable(fastPathTable.family, fastPathTable.name).catch(() => undefined);
-  return table !== undefined;
+  return hasTable(kernel, declared.tables.offers);
 }
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED, KERNEL_NFT_REFUSED */

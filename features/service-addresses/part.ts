@@ -13,11 +13,13 @@ import { policyPart } from "../policy/agent/part.ts";
 import { publicAddressesPart } from "../public-addresses/agent/part.ts";
 import { routesPart } from "../routes/agent/part.ts";
 import { wireguardPart } from "../wireguard/part.ts";
+import { declared } from "./declared.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 import { UnreachableNodes } from "./unreachable-nodes.ts";
 
 export const serviceAddressesPart = agentPart({
   name: "service addresses",
+  declared,
   needs: {
     connection: connectionPart,
     dataplane: dataplanePart,

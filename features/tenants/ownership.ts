@@ -2,7 +2,7 @@
  * Everything that tenants share or can name: who owns it, who sees it, and what happens when its owner goes. `npm run docs`
  * turns this table into docs/reference/ownership.md. The operator sees everything, so `seenBy` speaks of tenants.
  *
- * test/rules/ownership.test.ts fails for a prefix of records, or a table of nftables, that has no row here. A row with `holdings`
+ * test/rules/ownership.test.ts fails for a prefix of records, or a declared table of nftables, that has no row here. A row with `holdings`
  * needs its readers in server/holdings.ts, by which `heddle tenant rm` lists and removes the entries.
  */
 
@@ -14,8 +14,6 @@ export interface OwnedKind {
   readonly atEnd: string;
   /** The keys of its records, or their prefixes, in the store and in the journals of agents. */
   readonly keys?: readonly string[];
-  /** Its tables of nftables. */
-  readonly tables?: readonly string[];
   readonly holdings?: readonly string[];
 }
 
@@ -69,7 +67,6 @@ export const ownedKinds = [
     seenBy: "its tenant; all tenants see a shared one, and every machine knows all",
     atEnd: "Removed after the quarantine of its addresses. Its pools are then free.",
     keys: ["ipam/networks/"],
-    tables: ["heddle", "heddle_ended", "heddle_fast_path", "heddle_own_dns"],
     holdings: ["network"],
   },
   {
@@ -138,7 +135,6 @@ export const ownedKinds = [
     atEnd:
       "No other tenant gets it for a day, nor does a successor, unless the range is full and the tenant reserves more than its share. The loss of the store ends that time.",
     keys: ["service-addresses/names/"],
-    tables: ["heddle_services"],
   },
   {
     what: "a public address",
@@ -188,7 +184,6 @@ export const ownedKinds = [
     seenBy: itsTenant,
     atEnd: removed,
     keys: ["network-policies/", "policy-changes/"],
-    tables: ["heddle_policy"],
     holdings: ["policy"],
   },
   {
@@ -197,7 +192,6 @@ export const ownedKinds = [
     seenBy: itsTenant,
     atEnd: removed,
     keys: ["peers/"],
-    tables: ["heddle_peers"],
     holdings: ["peer"],
   },
   { what: "a set", owner: byPrefix, seenBy: itsTenant, atEnd: removed, keys: ["sets/"], holdings: ["set"] },
@@ -234,7 +228,6 @@ export const ownedKinds = [
       "the network of the client; for an outside client, the server's network, counted separately; for a node, the host",
     seenBy: "a tenant learns only that its own connections are refused",
     atEnd: "Deleted with the container.",
-    tables: ["heddle_conntrack"],
   },
   {
     what: "a place for a waiting request, query or stream",
@@ -301,7 +294,6 @@ export const ownedKinds = [
       "upgrade/",
       "views/",
     ],
-    tables: ["heddle_etcd", "heddle_consul"],
   },
 ] as const satisfies readonly OwnedKind[];
 

@@ -22,6 +22,7 @@ import {
   privateMac,
 } from "../../base/addr/index.ts";
 import type { Link } from "../../kernel/index.ts";
+import { coreTables } from "../tables/names.ts";
 
 /** rtm_protocol of every route of Heddle. */
 export const routeProtocol = 72;
@@ -57,7 +58,7 @@ export const wireguardPeersLink = `${hostPrefix}peers`;
 const peerPrefix = "hp";
 const aliasMark = "heddle:";
 export const nftFamily = "inet";
-export const nftTableName = "heddle";
+export const nftTableName = coreTables.packets.name;
 /** The value with which Heddle turns forwarding on: see host/forwarding.ts. */
 export const ownForwarding = 72;
 /** Heddle's chain in the tables of iptables: see nft/docker-filter.ts. */

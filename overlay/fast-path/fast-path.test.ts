@@ -25,6 +25,7 @@ import { run, tryRun, waitFor } from "../../test/lab/command.ts";
 import { Sniffer } from "../../test/lab/sniffer.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { Settings } from "./conntrack-settings.ts";
+import { declared } from "./declared.ts";
 import { FastPath, type FastPathOptions } from "./fast-path.ts";
 import { fastPathLimits } from "./limits.ts";
 import { removeFastPath } from "./removal.ts";
@@ -327,7 +328,12 @@ describe("a notification alone", () => {
   });
 });
 
-const readRealFirewall = () => readUnknownRules(systemHost(), { tunnelPort: undefined, harmless: [] });
+const readRealFirewall = () =>
+  readUnknownRules(systemHost(), {
+    ownTables: Object.values(declared.tables),
+    tunnelPort: undefined,
+    harmless: [],
+  });
 
 test("a rule of iptables-legacy counts at the next watch, and one of the same size in its place at the next check", async () => {
   const clock = new ManualClock();

@@ -14,6 +14,7 @@ import { forEachEvent } from "../../base/defects/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import type { Kernel, KernelEvent, KernelTopic, TrafficControl } from "../../kernel/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
+import { TableKeeper, tableTopic } from "../tables/index.ts";
 import { Attachments, linkHooks } from "./attachments.ts";
 import {
   type FormerSettings,
@@ -21,12 +22,13 @@ import {
   relaxConntrack,
   type SettingChange,
 } from "./conntrack-settings.ts";
+import { declared } from "./declared.ts";
 import { type FirewallReading, FirewallWatch } from "./firewall-watch.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
 import { type HostFacts, readHostFacts } from "./host-facts.ts";
 import { fastPathLimits } from "./limits.ts";
 import { type Placement, planPlacement } from "./placement.ts";
-import { fastPathTable, tableScript } from "./table.ts";
+import { offerTable } from "./table.ts";
 import { TrackedFlows } from "./tracked-flows.ts";
 
 export interface FastPathOptions {
@@ -49,14 +51,15 @@ export interface FastPathStatus
 }
 
 const loopbackIndex = 1;
-const tableTopic: KernelTopic = `nft ${fastPathTable.family} ${fastPathTable.name}`;
-const passTopics: readonly KernelTopic[] = ["link", "address", "qdisc", tableTopic];
+const offersTopic = tableTopic(declared.tables.offers);
+const passTopics: readonly KernelTopic[] = ["link", "address", "qdisc", offersTopic];
 
 export class FastPath {
   readonly #options: FastPathOptions;
   readonly #control: TrafficControl;
   readonly #cache: FlowCache;
   readonly #attachments: Attachments;
+  readonly #table: TableKeeper;
   readonly #firewall: FirewallWatch;
   readonly #tracked: TrackedFlows;
   readonly #stopping = new AbortController();
@@ -64,8 +67,6 @@ export class FastPath {
   #placement: Placement | undefined;
   #problems: readonly KernelFailure[] = [];
   #isActive = false;
-  /** The script of the table in the kernel; undefined if somebody may have changed that. */
-  #table: string | undefined;
   /** The number of offered packets at the last watch. */
   #packets = 0;
   #hasSkipped = false;
@@ -101,6 +102,7 @@ export class FastPath {
     this.#control = control;
     this.#cache = cache;
     this.#attachments = new Attachments(control, (hook) => cache.program(hook));
+    this.#table = new TableKeeper({ kernel, tables: [declared.tables.offers] });
     this.#tracked = new TrackedFlows(cache, kernel, signal);
     this.#firewall = new FirewallWatch({
       kernel,
@@ -155,7 +157,7 @@ export class FastPath {
   async #onEvent(event: KernelEvent): Promise<void> {
     this.#cache.forget();
     const has = (topic: KernelTopic) => event.kind === "overrun" || event.topics.has(topic);
-    if (has(tableTopic)) this.#table = undefined;
+    if (has(offersTopic)) this.#table.invalidate();
     if (has("link")) this.#firewall.onLinksChanged();
     if (!passTopics.some(has)) return;
     await this.#inTurn(() => this.#pass());
@@ -213,7 +215,9 @@ export class FastPath {
     const isKnown = placement.unknowns.every(({ reach }) => reach.kind !== "host");
     if (!isKnown) this.#setActive(false);
     // The table comes first, because its rules load conntrack.
-    await this.#offer(placement);
+    await this.#table.apply([
+      offerTable(placement.offered, (await readTimeouts(kernel)).settledAboveSeconds),
+    ]);
     const changes = await relaxConntrack(kernel, former);
     if (changes.length > 0) onChanged(changes);
     this.#cache.setTunnel(placement.tunnel, await kernel.sysctl(["ipv4", "ip_local_port_range"]));
@@ -233,18 +237,5 @@ export class FastPath {
       ({ index }) => !served.has(index) && (this.#placement?.served.has(index) ?? true),
     );
     if (left.length > 0) await this.#tracked.handOver(new Set(left.map(({ index }) => index)));
-  }
-
-  async #offer({ offered }: Placement): Promise<void> {
-    const { kernel } = this.#options;
-    const script = tableScript(offered, (await readTimeouts(kernel)).settledAboveSeconds);
-    if (script === this.#table) return;
-    this.#table = script;
-    try {
-      await kernel.nftApply(script);
-    } catch (error) {
-      this.#table = undefined;
-      throw error;
-    }
   }
 }

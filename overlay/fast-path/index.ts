@@ -2,7 +2,6 @@
 export type { FormerSettings } from "./conntrack-settings.ts";
 export type { FastPathStatus } from "./fast-path.ts";
 export type { Unknown as FastPathUnknown } from "./placement.ts";
-export { fastPathTable } from "./table.ts";
 
 export const loadFastPath = () => import("./fast-path.ts");
 export const loadFastPathRemoval = () => import("./removal.ts");

@@ -3,10 +3,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { cidrFirst } from "../../base/addr/index.ts";
 import { type Kernel, mainTable, refusedErrno } from "../../kernel/index.ts";
 import { isHostEnd, routeProtocol } from "../entry/ownership.ts";
-import { deleteTable } from "../nft/ruleset.ts";
+import { removeTables } from "../tables/index.ts";
 import { linkHooks } from "./attachments.ts";
 import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
-import { fastPathTable } from "./table.ts";
+import { declared } from "./declared.ts";
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED, KERNEL_NFT_REFUSED */
 export async function removeFastPath(
@@ -16,7 +16,7 @@ export async function removeFastPath(
 ): Promise<readonly string[]> {
   return [
     ...(await detachPrograms(kernel, isDryRun)),
-    ...(await removeTable(kernel, isDryRun)),
+    ...(await removeTables(kernel, [declared.tables.offers], isDryRun)),
     ...(await restoreSettings(kernel, former, isDryRun)),
   ];
 }
@@ -41,13 +41,6 @@ async function detachPrograms(kernel: Kernel, isDryRun: boolean): Promise<readon
     }
   }
   return steps;
-}
-
-async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly string[]> {
-  const { family, name } = fastPathTable;
-  if (!(await kernel.nftTable(family, name))) return [];
-  if (!isDryRun) await kernel.nftApply(deleteTable(name, family));
-  return [`nft delete table ${family} ${name}`];
 }
 
 /** Returns the steps. The programs that needed the settings must be gone. @throws KERNEL_REFUSED */

@@ -6,9 +6,9 @@
  * A second chain drops the segments that bpf/conntrack.h shows to conntrack alone.
  */
 import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix, nftFamily } from "../entry/ownership.ts";
-
-export const fastPathTable = { family: nftFamily, name: "heddle_fast_path" } as const;
+import { hostPrefix } from "../entry/ownership.ts";
+import { baseChain, regularChain, type Table } from "../tables/index.ts";
+import { declared } from "./declared.ts";
 
 /** OFFERED and OFFERED_UNSETTLED in bpf/flow-cache.c. */
 const offered = { settled: "7273:0", unsettled: "7273:2" } as const;
@@ -27,12 +27,7 @@ export interface OfferedLinks {
   readonly exceptedContainers: readonly string[];
 }
 
-/** Returns one transaction that creates or replaces the table. */
-export function tableScript(
-  { others, exceptedContainers }: OfferedLinks,
-  settledAboveSeconds: number,
-): string {
-  const table = `${fastPathTable.family} ${fastPathTable.name}`;
+export function offerTable({ others, exceptedContainers }: OfferedLinks, settledAboveSeconds: number): Table {
   const container = (side: string) => `${side}name "${hostPrefix}*" ${side}name != "${segmentLinks.bridge}*"`;
   const among = (side: string, names: readonly string[], rest: string) =>
     names.length > 0 ? [`${side}name { ${names.map((name) => `"${name}"`).join(", ")} } ${rest}`] : [];
@@ -56,17 +51,13 @@ export function tableScript(
     `meta l4proto tcp ct expiration <= ${settledAboveSeconds}s ${isCacheable} meta priority set ${offered.unsettled} accept`,
     `${isCacheable} meta priority set ${offered.settled}`,
   ];
-  const lines = [
-    `add table ${table}`,
-    `delete table ${table}`,
-    `add table ${table}`,
-    `add chain ${table} served`,
-    ...offers.map((rule) => `add rule ${table} served ${rule}`),
-    `add chain ${table} offer { type filter hook forward priority ${priorities.last}; }`,
-    ...ways.map((rule) => `add rule ${table} offer ${rule}`),
-    `add chain ${table} shown { type filter hook prerouting priority ${priorities.afterConntrack}; }`,
-    // The outer packet of VXLAN has that priority too, and must pass.
-    `add rule ${table} shown meta priority ${forConntrack} meta l4proto tcp drop`,
+  const parts = [
+    regularChain("served", offers),
+    baseChain({ name: "offer", hook: "forward", priority: priorities.last }, ways),
+    baseChain({ name: "shown", hook: "prerouting", priority: priorities.afterConntrack }, [
+      // The outer packet of VXLAN has that priority too, and must pass.
+      `meta priority ${forConntrack} meta l4proto tcp drop`,
+    ]),
   ];
-  return `${lines.join("\n")}\n`;
+  return { ...declared.tables.offers, parts };
 }

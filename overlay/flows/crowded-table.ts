@@ -10,15 +10,23 @@
  * The fast path needs no knowledge of it, because it never caches the first packet of a flow.
  */
 import { type Cidr, cidrFamily, hostCidr, type Ip, outermostCidrs } from "../../base/addr/index.ts";
-import { detach } from "../../base/defects/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
-import { gateway4, nftFamily } from "../entry/ownership.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { gateway4 } from "../entry/ownership.ts";
 import { leaseElements } from "../nft/fence.ts";
-import { refusalChainsText, refuseText, startRecording } from "../nft/refusals.ts";
+import { refusalChainsText, refusalRecording, refuseText } from "../nft/refusals.ts";
 import { containerProbeMarks } from "../path/probe-marks.ts";
-import { baseChain, crowdedTableName, families, removeTable, type Script } from "../policy/script.ts";
+import {
+  baseChain,
+  families,
+  namedSet,
+  regularChain,
+  type Table,
+  TableKeeper,
+  type TableKernel,
+} from "../tables/index.ts";
+import { declared } from "./declared.ts";
 
-const table = `${nftFamily} ${crowdedTableName}`;
+const { crowded } = declared.tables;
 const timedSet = "renewed";
 /** After the chains of `inet heddle`, so that a connection which those refuse keeps that cause. */
 const priorities = { forward: -140, input: 10 } as const;
@@ -38,46 +46,28 @@ export interface FabricAddresses {
   readonly nodes: readonly Ip[];
 }
 
-type TableKernel = Pick<Kernel, "nftApply" | "nftRenewElements" | "countForeignNftChanges">;
-
 export class CrowdedTable {
-  readonly #kernel: TableKernel;
-  #mayExist: boolean;
-  /** The script in the kernel, and the number of foreign changes at that time. */
-  #written: string | undefined;
+  readonly #keeper: TableKeeper;
 
-  constructor(kernel: TableKernel, mayExist: boolean) {
-    this.#kernel = kernel;
-    this.#mayExist = mayExist;
+  constructor(kernel: TableKernel, clock: Clock) {
+    this.#keeper = new TableKeeper({ kernel, tables: [crowded] });
+    this.#keeper.follow(clock);
   }
 
-  /**
-   * Refuses exactly these kinds for the next `forMs`. It starts a process only after a change, also one by another program.
-   * @throws KERNEL_REFUSED
-   */
+  /** Refuses exactly these kinds for the next `forMs`. It starts a process only after a change. @throws KERNEL_REFUSED */
   async refuse(refused: readonly CrowdedKind[], fabric: FabricAddresses, forMs: number): Promise<void> {
-    const kernel = this.#kernel;
-    const written = this.#written;
-    this.#written = undefined;
-    if (refused.length === 0) {
-      if (this.#mayExist) await kernel.nftApply(`${removeTable(table).join("\n")}\n`);
-      this.#mayExist = false;
-      return;
-    }
-    const script = `${crowdedScript(refused, fabric).join("\n")}\n`;
-    const wanted = `${kernel.countForeignNftChanges?.()} ${script}`;
-    this.#mayExist = true;
-    if (wanted !== written) await kernel.nftApply(script);
-    const set = { family: nftFamily, table: crowdedTableName, set: timedSet };
-    await kernel.nftRenewElements?.(set, leaseElements(forMs));
-    this.#written = wanted;
-    // The row `flow log` reports a kernel that cannot record.
-    if (wanted !== written) detach("record refused connections", startRecording(kernel, table));
+    if (refused.length === 0) return this.#keeper.apply([]);
+    await this.#keeper.apply([crowdedTable(refused, fabric)]);
+    await this.#keeper.renew(crowded, timedSet, leaseElements(forMs));
+  }
+
+  /** The table stays. */
+  close(): Promise<void> {
+    return this.#keeper.close();
   }
 }
 
-/** Creates the table unless it exists, and replaces its rules. The set keeps its elements. */
-function crowdedScript(refused: readonly CrowdedKind[], { pools, nodes }: FabricAddresses): Script {
+export function crowdedTable(refused: readonly CrowdedKind[], { pools, nodes }: FabricAddresses): Table {
   const refusal = refuseText("conntrack");
   const listed = (cidrs: readonly Cidr[], family: number) =>
     outermostCidrs(cidrs.filter((cidr) => cidrFamily(cidr) === family)).join();
@@ -104,19 +94,13 @@ function crowdedScript(refused: readonly CrowdedKind[], { pools, nodes }: Fabric
     const own = listed(rangesOf("from"), family);
     return own ? `${opens} iif != lo ${ip} saddr { ${own} } goto to_node` : [];
   });
-  const chains = { crowded: [forwardedProbes, ...rules], to_node: [probesToNode, ...toNameServer, refusal] };
-  return [
-    `add table ${table}`,
-    `flush table ${table}`,
-    `add set ${table} ${timedSet} { type ether_type; flags timeout; }`,
-    ...refusalChainsText(table),
-    ...Object.entries(chains).flatMap(([chain, own]) => [
-      `add chain ${table} ${chain}`,
-      ...own.map((rule) => `add rule ${table} ${chain} ${rule}`),
-    ]),
-    ...baseChain(table, { name: "forward", hook: "forward", priority: priorities.forward }, [
-      `${opens} goto crowded`,
-    ]),
-    ...baseChain(table, { name: "input", hook: "input", priority: priorities.input }, fromRefused),
+  const parts = [
+    namedSet(timedSet, "ether_type; flags timeout"),
+    ...refusalChainsText,
+    regularChain("crowded", [forwardedProbes, ...rules]),
+    regularChain("to_node", [probesToNode, ...toNameServer, refusal]),
+    baseChain({ name: "forward", hook: "forward", priority: priorities.forward }, [`${opens} goto crowded`]),
+    baseChain({ name: "input", hook: "input", priority: priorities.input }, fromRefused),
   ];
+  return { ...crowded, parts, recording: refusalRecording };
 }

@@ -8,13 +8,11 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import { detach } from "../../base/defects/index.ts";
 import type { Flow, Kernel } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { startRecording } from "../nft/refusals.ts";
-import { endedTable, removeTable } from "../policy/script.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { endedElements, endedScript } from "./ended-table.ts";
+import { TableKeeper, type TableKernel } from "../tables/index.ts";
+import { endedElements, endedTable } from "./ended-table.ts";
 import { judgeFlow, type Opening } from "./refused-flow.ts";
 
 export const gapLimits = {
@@ -39,7 +37,7 @@ export interface GapRules {
 }
 
 export interface GapCloserOptions {
-  readonly kernel: Pick<Kernel, "deleteFlows" | "nftApply" | "addresses">;
+  readonly kernel: TableKernel & Pick<Kernel, "deleteFlows" | "addresses">;
   readonly clock: Clock;
   /** `withPolicies` is false while only the isolation of networks was missing. */
   readonly rules: (hostAddresses: ReadonlySet<Ip>, withPolicies: boolean) => Promise<GapRules>;
@@ -48,8 +46,9 @@ export interface GapCloserOptions {
 
 export class GapCloser {
   readonly #options: GapCloserOptions;
+  readonly #keeper: TableKeeper;
   /** The elements of the table, by set and element. The next flush would lose them. */
-  readonly #ended = new Map<string, { set: string; element: string; untilMs: number }>();
+  readonly #ended = new Map<string, { set: string; key: Buffer; untilMs: number }>();
   /** Searches since the last repair, and since the last one of the policies. */
   #searches = { any: 0, policies: Number.POSITIVE_INFINITY };
   #isTableLost = false;
@@ -63,6 +62,13 @@ export class GapCloser {
 
   constructor(options: GapCloserOptions) {
     this.#options = options;
+    this.#keeper = new TableKeeper({ kernel: options.kernel, tables: [endedTable] });
+    this.#keeper.follow(options.clock, () => {
+      this.#isTableLost = true;
+      // The next search tries again, and reports the cause.
+      this.#turn = this.#turn.then(() => this.#refuse([])).catch(() => undefined);
+      return this.#turn;
+    });
   }
 
   /** Resolves when the searches that are due have ended, with the failure of the last one. */
@@ -77,7 +83,6 @@ export class GapCloser {
 
   repaired(table: "isolation" | "policies"): void {
     this.#searches = { any: 0, policies: table === "policies" ? 0 : this.#searches.policies };
-    this.#isTableLost = true;
     this.#queue();
   }
 
@@ -89,7 +94,7 @@ export class GapCloser {
   /** The table stays. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#turn;
+    await Promise.all([this.#keeper.close(), this.#turn]);
     this.#next?.cancel();
     this.#removal?.cancel();
   }
@@ -143,13 +148,13 @@ export class GapCloser {
   }
 
   async #refuse(flows: readonly Flow[]): Promise<void> {
-    const { kernel, clock } = this.#options;
+    const { clock } = this.#options;
     const { endedTcpMs, endedUdpMs, endedFlowsMax } = gapLimits;
     const nowMs = clock.monotonicMs();
     for (const flow of flows) {
       const untilMs = nowMs + (flow.protocol === "tcp" ? endedTcpMs : endedUdpMs);
-      for (const [set, element] of endedElements(flow))
-        this.#ended.set(`${set} ${element}`, { set, element, untilMs });
+      for (const [set, key] of endedElements(flow))
+        this.#ended.set(`${set} ${key.toString("hex")}`, { set, key, untilMs });
     }
     for (const [key, { untilMs }] of this.#ended)
       if (untilMs <= nowMs || this.#ended.size > 2 * endedFlowsMax) this.#ended.delete(key);
@@ -157,23 +162,25 @@ export class GapCloser {
     this.#isTableLost = false;
     if (!isDue || this.#ended.size === 0) return;
     const elements = [...this.#ended.values()];
-    const seconds = (untilMs: number) => Math.ceil((untilMs - nowMs) / 1000);
+    const write = async () => {
+      await this.#keeper.apply([endedTable]);
+      for (const [set, own] of Map.groupBy(elements, (element) => element.set)) {
+        const timed = own.map(({ key, untilMs }) => ({ key, timeoutMs: Math.ceil(untilMs - nowMs) }));
+        await this.#keeper.renew(endedTable, set, timed);
+      }
+    };
     try {
-      const script = endedScript(
-        elements.map(({ set, element, untilMs }) => [set, element, seconds(untilMs)]),
-      );
-      await kernel.nftApply(`${script.join("\n")}\n`);
+      // The table may have gone a moment ago.
+      await write().catch(write);
     } catch (error) {
       this.#isTableLost = true;
       throw error;
     }
     this.#removeIn(elements.reduce((last, { untilMs }) => Math.max(last, untilMs), 0) - nowMs);
-    // The row `flow log` reports a kernel that cannot record.
-    detach("record ended connections", startRecording(kernel, endedTable));
   }
 
   #removeIn(delayMs: number): void {
-    const { kernel, clock } = this.#options;
+    const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#removeAtMs = Math.max(this.#removeAtMs, nowMs + delayMs);
     this.#removal?.cancel();
@@ -181,7 +188,7 @@ export class GapCloser {
       this.#turn = this.#turn.then(async () => {
         if (this.#removal !== removal) return;
         // A table that stays is empty, and refuses nothing.
-        await kernel.nftApply(`${removeTable(endedTable).join("\n")}\n`).catch(() => undefined);
+        await this.#keeper.apply([]).catch(() => undefined);
       });
     });
     this.#removal = removal;

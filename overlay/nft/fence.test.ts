@@ -2,14 +2,13 @@
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openKernel } from "../../kernel/index.ts";
+import { canonicalTable, replaceTable } from "../../test/fixtures/nft-objects.ts";
 import { run } from "../../test/lab/command.ts";
 import { Datagrams } from "../../test/lab/datagrams.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { vxlanDevice, wireguardPeersLink } from "../entry/ownership.ts";
-import { canonicalTable } from "./canonical.ts";
 import { fenceForwardRules, fenceOutputRules, frameFence, leaseElements, leaseSet } from "./fence.ts";
 import { refusalChains } from "./refusals.ts";
-import { replaceTable } from "./ruleset.ts";
 import { chain } from "./syntax.ts";
 
 requireSandbox();

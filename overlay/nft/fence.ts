@@ -99,9 +99,3 @@ function timedSet(at: NftObject, leftMs: number): NftObject {
     set: { ...at, name: leaseSet, type: "ether_type", flags: ["timeout"], ...(timeout > 0 && { elem }) },
   };
 }
-
-/** Returns the object without the elements of the lease, which differ at every look. */
-export function withoutLease(object: NftObject): NftObject {
-  const { elem: _elements, ...set } = (object["set"] ?? {}) as NftObject;
-  return set["name"] === leaseSet ? { set } : object;
-}

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { applyAll, type KernelOperation, type Link } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
+import { canonicalTable } from "../../test/fixtures/nft-objects.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import { observe } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
-import { canonicalTable } from "./canonical.ts";
 import { hostBridges, hostFacts } from "./host-facts.ts";
 import { nodeTable } from "./ruleset.ts";
 

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
+import { canonicalTable } from "../../test/fixtures/nft-objects.ts";
 import { OwnTable } from "../reconcile/own-table.ts";
-import { canonicalTable } from "./canonical.ts";
+import { coreTables } from "../tables/index.ts";
 import { fixedRefusals, refusalChains, refusalMark } from "./refusals.ts";
 import { sourceTable } from "./source-table.ts";
 import { accept, place, rule } from "./syntax.ts";
@@ -29,8 +30,8 @@ test("a kernel that cannot record gets the table anyway, and records once it can
     if (typeof commands === "string") throw new FabricError("KERNEL_NFT_REFUSED", "no nft_log");
     await apply(commands);
   };
-  const own = new OwnTable(kernel, "inet");
-  const pass = async () => [...(await own.refresh()), ...(await own.load(own.commands(table), table))];
+  const own = new OwnTable(kernel, coreTables.packets);
+  const pass = async () => [...(await own.refresh()), ...(await own.load(own.design({}, () => table)))];
   expect(await pass()).toEqual([]);
   expect([own.exists, own.recordingProblem?.message]).toEqual([true, "no nft_log"]);
   kernel.nftApply = apply;

@@ -6,17 +6,15 @@
  * charged to its link instead, so forged sources neither fill the sets nor use up the samples of another link. The
  * node's own packets come by no link and count as one source: nft cannot load a saved ruleset with an empty link name.
  *
- * The rules of `record` have no verdict and are loaded in a transaction of their own. So a kernel that lacks nft_log or
- * nft_limit still filters. They are text, because nft before 1.0.6 silently skips the JSON form of a limit per element.
+ * The rules of `record` have no verdict. They are text, because nft before 1.0.6 silently skips the JSON form of a limit per element.
  */
 import { hash } from "node:crypto";
-import type { Kernel } from "../../kernel/index.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
+import { families, namedSet, type Part, regularChain } from "../tables/table.ts";
 import { sourceTable } from "./source-table.ts";
 import { counter, drop, type NftObject, place } from "./syntax.ts";
 
 export const refusalLogGroup = 7272;
-export const refuseChain = "refuse";
+const refuseChain = "refuse";
 export const recordChain = "record";
 export const refusalCountsSet = "record_counts";
 
@@ -99,79 +97,45 @@ export function refusalChains(at: { readonly family: string; readonly table: str
 }
 
 /** The same as text. */
-export function refusalChainsText(table: string): readonly string[] {
-  return [
-    ...[recordChain, refuseChain].map((name) => `add chain ${table} ${name}`),
-    `add rule ${table} ${refuseChain} jump ${recordChain}`,
-    `add rule ${table} ${refuseChain} drop`,
-  ];
+export const refusalChainsText: readonly Part[] = [
+  regularChain(recordChain),
+  regularChain(refuseChain, [`jump ${recordChain}`, "drop"]),
+];
+
+/** Returns the statement that limits samples. */
+export function sampleRate(perSecond: number, burst = perSecond * burstSeconds): string {
+  return `limit rate ${perSecond}/second burst ${burst} packets`;
 }
 
-export function isRecordSet(name: string): boolean {
-  return name.startsWith(`${recordChain}_`);
+/** Returns a set whose elements each have a rate of samples. */
+export function rateSet(name: string, type: string): Part {
+  return namedSet(
+    name,
+    `${type}; size ${samplingLimits.sampledSourcesMax}; flags dynamic, timeout; timeout ${burstSeconds}s`,
+  );
 }
 
-interface Listed {
-  readonly chain?: { readonly name?: unknown };
-  readonly set?: { readonly name?: unknown };
-  readonly rule?: { readonly chain?: unknown; readonly expr?: readonly unknown[] };
-}
+/** The `recording` of a table with these chains. It knows links by name, so that a saved ruleset loads while they do not exist. */
+export const refusalRecording: readonly Part[] = [
+  namedSet(refusalCountsSet, "mark; flags dynamic"),
+  rateSet("record_links", "ifname"),
+  ...families.map(({ family, type }) => rateSet(`record_sources${family}`, `ifname . ${type}`)),
+  regularChain(recordChain, recordRules()),
+];
 
-const verdicts = ["accept", "drop", "return", "jump", "goto", "vmap", "queue", "reject"];
-
-/** True for the objects of `startRecording`. A rule with a verdict is not one of them, and counts as damage. */
-export function isRecording({ set, rule }: Listed): boolean {
-  if (set) return isRecordSet(String(set.name));
-  const hasVerdict = (statement: unknown) => verdicts.some((verdict) => verdict in Object(statement));
-  return rule?.chain === recordChain && !rule.expr?.some(hasVerdict);
-}
-
-/** Fills the chain `record` of `FAMILY TABLE`. Counts that exist stay. */
-export async function startRecording(
-  kernel: Pick<Kernel, "nftApply">,
-  table: string,
-): Promise<KernelFailure | undefined> {
-  try {
-    await kernel.nftApply(`${recordingScript(table).join("\n")}\n`);
-    return undefined;
-  } catch (error) {
-    return problemOf(`nft chain ${table} ${recordChain}`, error);
-  }
-}
-
-function recordingScript(table: string): readonly string[] {
+function recordRules(): readonly string[] {
   const { sourceSamplesPerSecond, repeatedSamplesPerSecond, linkSourcesPerSecond } = samplingLimits;
-  const rate = (perSecond: number) =>
-    `limit rate ${perSecond}/second burst ${perSecond * burstSeconds} packets`;
-  const expiring = `size ${samplingLimits.sampledSourcesMax}; flags dynamic, timeout; timeout ${burstSeconds}s;`;
-  const rule = `add rule ${table} ${recordChain}`;
   const log = `log group ${refusalLogGroup}`;
-  // Links by name, so that a saved ruleset loads while they do not exist.
-  const families = [
-    ["record_sources4", "ipv4_addr", "iifname . ip saddr"],
-    ["record_sources6", "ipv6_addr", "iifname . ip6 saddr"],
-  ];
   return [
-    `flush chain ${table} ${recordChain}`,
-    `add set ${table} ${refusalCountsSet} { type mark; flags dynamic; }`,
-    `add set ${table} record_links { type ifname; ${expiring} }`,
-    `${rule} add @${refusalCountsSet} { meta mark counter }`,
-    `${rule} iif 0 ${rate(sourceSamplesPerSecond)} ${log}`,
-    ...families.flatMap(([set, type, source]) => {
-      const ofSource = `update @${set} { ${source} ${rate(sourceSamplesPerSecond)} }`;
+    `add @${refusalCountsSet} { meta mark counter }`,
+    `iif 0 ${sampleRate(sourceSamplesPerSecond)} ${log}`,
+    ...families.flatMap(({ family, ip }) => {
+      const [set, source] = [`record_sources${family}`, `iifname . ${ip} saddr`];
+      const ofSource = `update @${set} { ${source} ${sampleRate(sourceSamplesPerSecond)} }`;
       return [
-        `add set ${table} ${set} { type ifname . ${type}; ${expiring} }`,
-        `${rule} ${source} @${set} ${ofSource} limit rate ${repeatedSamplesPerSecond}/second burst ${repeatedSamplesPerSecond} packets ${log}`,
-        `${rule} iif != 0 ${source} != @${set} update @record_links { iifname ${rate(linkSourcesPerSecond)} } ${ofSource} ${log}`,
+        `${source} @${set} ${ofSource} ${sampleRate(repeatedSamplesPerSecond, repeatedSamplesPerSecond)} ${log}`,
+        `iif != 0 ${source} != @${set} update @record_links { iifname ${sampleRate(linkSourcesPerSecond)} } ${ofSource} ${log}`,
       ];
     }),
   ];
-}
-
-/** True if a table has the chain `record` without all of its rules. */
-export function lacksRecording(objects: readonly unknown[]): boolean {
-  const listed = objects as readonly Listed[];
-  const rules = listed.filter(({ rule }) => rule?.chain === recordChain);
-  const loaded = recordingScript("").filter((line) => line.startsWith("add rule"));
-  return listed.some(({ chain }) => chain?.name === recordChain) && rules.length !== loaded.length;
 }

@@ -12,15 +12,14 @@ import {
   parseIp,
 } from "../../base/addr/index.ts";
 import { suiteDirectory } from "../../test/fixtures/directory.ts";
+import { canonicalTable, changeTable, replaceTable } from "../../test/fixtures/nft-objects.ts";
 import { dualStackNetwork as web } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { canonicalTable } from "./canonical.ts";
-import { deleteTable, nodeTable, replaceTable, type TableInput } from "./ruleset.ts";
+import { nodeTable, type TableInput } from "./ruleset.ts";
 import { frameTable } from "./segment.ts";
 import type { NftObject } from "./syntax.ts";
-import { changeTable } from "./table-changes.ts";
 
 requireSandbox();
 const directory = suiteDirectory();
@@ -51,9 +50,9 @@ function listed(family = "inet"): unknown[] {
 
 /** Changes the table that the previous case has left. */
 function change(desired: readonly NftObject[]): void {
-  const commands = changeTable(canonicalTable(listed()), desired);
+  const commands = changeTable(listed(), desired);
   expect(commands).toBeDefined();
-  nft(commands ?? []);
+  for (const step of commands ?? []) nft(step);
 }
 
 function areDisjoint(pools: readonly Cidr[]): boolean {
@@ -158,7 +157,7 @@ describe("nodeTable", () => {
     expect(spawnSync("nft", ["-f", file], { encoding: "utf8" }).stderr).toBe("");
     expect(canonicalTable(listed())).toBe(canonicalTable(packets));
     expect(canonicalTable(listed("bridge"))).toBe(canonicalTable(frames));
-    nft(deleteTable("heddle", "bridge"));
+    nft(replaceTable([], "bridge"));
   });
 
   test.each([
@@ -178,7 +177,7 @@ describe("nodeTable", () => {
 
   test("publishes a port without touching a set or a chain that filters", () => {
     const port = { protocol: "tcp", hostPort: 80, ip: parseIp("10.1.0.1"), port: 8080 } as const;
-    const commands = changeTable(canonicalTable(listed()), desiredTable([web], [port]));
+    const commands = changeTable(listed(), desiredTable([web], [port]));
     const names = JSON.stringify(commands).matchAll(/"(?:name|chain)":"(\w+)"/g);
     expect(new Set(names.map(([, name]) => name))).toEqual(
       new Set(["source_nat", "publish", "publish_local"]),
@@ -191,13 +190,13 @@ describe("nodeTable", () => {
     "add counter inet heddle other",
   ])("cannot be changed in place after: %s", (command) => {
     spawnSync("nft", [command]);
-    expect(changeTable(canonicalTable(listed()), desiredTable([web]))).toBeUndefined();
+    expect(changeTable(listed(), desiredTable([web]))).toBeUndefined();
   });
 
   test("can be deleted as a whole, and repeatedly", () => {
     nft(replaceTable(desiredTable([web])));
-    nft(deleteTable());
-    nft(deleteTable());
+    nft(replaceTable([]));
+    nft(replaceTable([]));
     expect(spawnSync("nft", ["list", "tables"], { encoding: "utf8" }).stdout).toBe("");
   });
 });

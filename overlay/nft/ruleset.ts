@@ -1,6 +1,6 @@
 /**
  * The nftables table of a node, as the JSON of libnftables-json(5) in the form in which nft lists it, so that
- * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
+ * desired and observed state compare (tables/json-notation.ts). It changes with networks and published ports, not when
  * a container starts. It changes when a node joins (vxlan-senders.ts, outside-clients.ts), or when the host gets another
  * link (transit.ts) or gateway (unassigned.ts), or a tenant's machine another block (tenant-machines.ts).
  *
@@ -74,17 +74,6 @@ function arrivalChain(input: TableInput): NftObject[] {
   const name = "arrivals";
   const objects = [...revokedSourceRules(name, input), ...machineSourceRules(name, input)];
   return objects.length === 0 ? [] : [chain(name, "filter", "prerouting", arrivalPriority), ...objects];
-}
-
-/** One transaction that replaces the table's contents with these objects. */
-export function replaceTable(objects: readonly NftObject[], family: string = nftFamily): unknown[] {
-  return [...deleteTable(nftTableName, family), ...objects.map((object) => ({ add: object }))];
-}
-
-/** Adding first makes the deletion succeed when there is no such table. */
-export function deleteTable(name = nftTableName, family: string = nftFamily): unknown[] {
-  const named = { table: { family, name } };
-  return [{ add: named }, { delete: named }];
 }
 
 /**

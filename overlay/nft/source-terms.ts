@@ -63,7 +63,7 @@ export const from = {
   ),
   encrypted: term("an address of an encrypted network", (scope) => within(scope, "saddr", "encrypted")),
   localContainer: term("the address of a container of this node", () => [[route("saddr", containerLinks)]]),
-  // A floating address of a layer-2 network may be on another node than its block; see policy/segment-changes.ts.
+  // A floating address of a layer-2 network may be on another node than its block; see policy/segment-parts.ts.
   routedLocalContainer: term(
     "the address of a container of this node, in a layer-2 network only with a policy",
     () => [[route("saddr", containerLinks), route("saddr", `${segmentLinks.bridge}*`, "!=")]],

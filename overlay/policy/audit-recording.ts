@@ -5,15 +5,19 @@
  *
  * Samples are limited per kind of connection, not per source. Nothing refuses these connections, so a source may open
  * thousands of one kind, and they must not hide the rare one that enforcing would break.
- *
- * The chains are empty in the table's own transaction. So a kernel that lacks nft_log or nft_limit still filters.
  */
-import { refusalCountsSet, refusalLogGroup, refusalMark, samplingLimits } from "../nft/refusals.ts";
-import { families, type Script, packetTable as table } from "./script.ts";
+import {
+  rateSet,
+  refusalCountsSet,
+  refusalLogGroup,
+  refusalMark,
+  sampleRate,
+  samplingLimits,
+} from "../nft/refusals.ts";
+import { families, type Part, regularChain } from "../tables/index.ts";
 
 /** Returns to its caller for a packet that is a sample, and accepts the others. */
 const samplingChain = "record_audit";
-const burstSeconds = 10;
 
 /** Counts the packets of a kind of connection that has no sample, because there were too many kinds. */
 export const unsampledAuditMark = refusalMark("audit unsampled");
@@ -30,16 +34,16 @@ export function auditRules(mark: number): readonly string[] {
   return [`counter jump ${chainOf(mark)}`, "accept"];
 }
 
-/** Fills the chains of these marks. The table must be recording refusals. */
-export function auditRecording(marks: readonly number[]): Script {
-  return [
-    ...sampling(),
-    ...marks.flatMap((mark) =>
-      [counting(mark), `jump ${samplingChain}`, `log prefix "mark ${mark}" group ${refusalLogGroup}`].map(
-        (rule) => `add rule ${table} ${chainOf(mark)} ${rule}`,
-      ),
-    ),
-  ];
+/** Returns the `recording` that fills the chains of these marks. It needs that of refusals. */
+export function auditRecording(marks: readonly number[]): readonly Part[] {
+  if (marks.length === 0) return [];
+  const ofMark = (mark: number) =>
+    regularChain(chainOf(mark), [
+      counting(mark),
+      `jump ${samplingChain}`,
+      `log prefix "mark ${mark}" group ${refusalLogGroup}`,
+    ]);
+  return [...sampling(), ...marks.map(ofMark)];
 }
 
 /** nft cannot read its own listing of a plain constant as a key. */
@@ -47,27 +51,25 @@ function counting(mark: number): string {
   return `add @${refusalCountsSet} { meta mark & 0 | ${mark} counter }`;
 }
 
-function sampling(): Script {
+function sampling(): readonly Part[] {
   const { sourceSamplesPerSecond, repeatedSamplesPerSecond, linkSourcesPerSecond } = samplingLimits;
-  const rate = (perSecond: number) =>
-    `limit rate ${perSecond}/second burst ${perSecond * burstSeconds} packets`;
-  const expiring = `size ${samplingLimits.sampledSourcesMax}; flags dynamic, timeout; timeout ${burstSeconds}s;`;
-  const rule = `add rule ${table} ${samplingChain}`;
   const links = `${samplingChain}_links`;
+  const kindsOf = (family: number) => `${samplingChain}_kinds${family}`;
+  const rules = families.flatMap(({ family, ip }) => {
+    const kinds = kindsOf(family);
+    const kind = `${ip} saddr . ${ip} daddr . meta l4proto . th dport`;
+    const ofKind = `update @${kinds} { ${kind} ${sampleRate(sourceSamplesPerSecond)} }`;
+    return [
+      `${kind} @${kinds} ${ofKind} ${sampleRate(repeatedSamplesPerSecond, repeatedSamplesPerSecond)} return`,
+      `${kind} != @${kinds} update @${links} { iifname ${sampleRate(linkSourcesPerSecond)} } ${ofKind} return`,
+      `${kind} != @${kinds} ${counting(unsampledAuditMark)}`,
+    ];
+  });
   return [
-    `flush chain ${table} ${samplingChain}`,
-    `add set ${table} ${links} { type ifname; ${expiring} }`,
-    ...families.flatMap(({ family, ip, type }) => {
-      const kinds = `${samplingChain}_kinds${family}`;
-      const kind = `${ip} saddr . ${ip} daddr . meta l4proto . th dport`;
-      const ofKind = `update @${kinds} { ${kind} ${rate(sourceSamplesPerSecond)} }`;
-      return [
-        `add set ${table} ${kinds} { type ${type} . ${type} . inet_proto . inet_service; ${expiring} }`,
-        `${rule} ${kind} @${kinds} ${ofKind} limit rate ${repeatedSamplesPerSecond}/second burst ${repeatedSamplesPerSecond} packets return`,
-        `${rule} ${kind} != @${kinds} update @${links} { iifname ${rate(linkSourcesPerSecond)} } ${ofKind} return`,
-        `${rule} ${kind} != @${kinds} ${counting(unsampledAuditMark)}`,
-      ];
-    }),
-    `${rule} accept`,
+    rateSet(links, "ifname"),
+    ...families.map(({ family, type }) =>
+      rateSet(kindsOf(family), `${type} . ${type} . inet_proto . inet_service`),
+    ),
+    regularChain(samplingChain, [...rules, "accept"]),
   ];
 }

@@ -58,13 +58,12 @@ export class FilterDesigner {
   #usesDns = false;
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
-  readonly #taken: ReadonlySet<number>;
   readonly #selections: Selections;
-  #portNumbers: ReadonlyMap<string, number> = new Map();
+  /** The numbers of the bridges' ports in the kernel's table, by name. */
+  portNumbers: ReadonlyMap<string, number> = new Map();
 
-  /** `taken`: numbers that mean something else in the kernel's table, and that no selection or port may get. */
+  /** `taken`: numbers that mean something else in the kernel's table, and that no selection may get. */
   constructor(taken: ReadonlySet<number> = new Set()) {
-    this.#taken = taken;
     this.#selections = new Selections(taken);
   }
 
@@ -117,11 +116,11 @@ export class FilterDesigner {
     tables: Pick<FilterTable, Direction>,
     isEnforcing: boolean,
   ): SegmentTable {
-    const taken = new Set(this.#portNumbers.values());
+    const taken = new Set(this.portNumbers.values());
     let last = 0;
     const freeNumber = () => {
       do last++;
-      while (taken.has(last) || this.#taken.has(last));
+      while (taken.has(last));
       return last;
     };
     const present = new Set<string>();
@@ -132,10 +131,10 @@ export class FilterDesigner {
       if (!isGuarded && !pod && !this.#audited.has(network)) return [];
       if (isGuarded) present.add(network);
       const chainOf = (direction: Direction) => tables[direction].verdicts.get(ip) ?? open;
-      const number = this.#portNumbers.get(name) ?? freeNumber();
+      const number = this.portNumbers.get(name) ?? freeNumber();
       return [{ name, number, ips, isGuarded, egress: chainOf("egress"), ingress: chainOf("ingress") }];
     });
-    this.#portNumbers = new Map(ports.map(({ name, number }) => [name, number]));
+    this.portNumbers = new Map(ports.map(({ name, number }) => [name, number]));
     return { ports, pools: networks.filter(({ name }) => present.has(name)).flatMap(({ pools }) => pools) };
   }
 

@@ -16,8 +16,6 @@
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 
-export const policyTableName = "heddle_policy";
-
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["egress", "ingress"];
 
@@ -38,7 +36,7 @@ export interface SegmentPort extends Readonly<Record<Direction, string>> {
   readonly isGuarded: boolean;
 }
 
-/** The layer-2 networks that have a policy and a container on this node: see segment-changes.ts. */
+/** The layer-2 networks that have a policy and a container on this node: see segment-parts.ts. */
 export interface SegmentTable {
   /** Those of the networks with a guarded port. */
   readonly pools: readonly Cidr[];

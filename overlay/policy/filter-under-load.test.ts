@@ -4,11 +4,12 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { labelSelector } from "../../policy/index.ts";
+import { canonicalTable } from "../../test/fixtures/nft-objects.ts";
 import { Background, run } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
-import { canonicalTable } from "../nft/canonical.ts";
 import { nodeTable } from "../nft/ruleset.ts";
 import { OwnTable } from "../reconcile/own-table.ts";
+import { coreTables } from "../tables/index.ts";
 import type { FilterInput } from "./filter-input.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
@@ -52,7 +53,10 @@ async function restart(input = inputOf()): Promise<void> {
 
 /** Lists all tables without the numbers of selections and ports, which a restart may choose anew. */
 function listed(): string[] {
-  const text = canonicalTable(JSON.parse(sh("nft --json list ruleset")).nftables);
+  const tables = sh("nft list tables").trim().split("\n").sort();
+  const text = tables
+    .map((table) => `${table} ${canonicalTable(JSON.parse(sh(`nft --json list ${table}`)).nftables)}`)
+    .join("\n");
   return text
     .replace(/e_p\w+|\b\d\b/g, "N")
     .split("\n")
@@ -97,7 +101,7 @@ test.each(["routed", "layer-2"])(
 );
 
 test("published ports and new networks cost an isolated network no packet", async () => {
-  const own = new OwnTable(kernel, "inet");
+  const own = new OwnTable(kernel, coreTables.packets);
   const network = (name: string, pool: string) =>
     ({ name, pools: [parseCidr(pool)], backend: "vxlan", masquerade: true, policy: "isolated" }) as const;
   let round = 0;
@@ -108,7 +112,7 @@ test("published ports and new networks cost an isolated network no packet", asyn
       networks: [network("b", "10.1.0.0/24"), ...(isOdd ? [network("a", "10.0.0.0/24")] : [])],
       published: isOdd ? [] : [{ protocol: "tcp", hostPort: 80, ip: db, port: 80 }],
     });
-    expect(await own.load(own.commands(table), table)).toEqual([]);
+    expect(await own.load(own.design({ round }, () => table))).toEqual([]);
   };
   await Promise.all([own.refresh(), restart()]);
   await change();

@@ -1,7 +1,7 @@
 /**
  * The elements of the sets `names4` and `names6`: which source may reach which learned address, by the number of a rule's
  * selection. The agent decides what it knows and for how long. This class remembers what the kernel was sent, and returns
- * the commands for the difference. The kernel removes an expired element itself, without a notification.
+ * the difference. The kernel removes an expired element itself, without a notification.
  *
  * Cost: one match per address and rule by name of its source. A pass reads only the sources whose rules have changed.
  */
@@ -11,7 +11,6 @@ import type { TimedElement } from "../../kernel/index.ts";
 import { matchesDomainName } from "../../policy/index.ts";
 import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import type { FilterTable, NameSelection } from "./filter-table.ts";
-import { elementChanges, families, type Script, packetTable as table } from "./script.ts";
 
 /** An element outlasts its address by this share, so that a frequent name does not cost a transaction per answer. */
 const spareShare = 0.1;
@@ -24,13 +23,13 @@ interface Source {
   readonly elements: Map<string, number>;
 }
 
-export interface LearnedChanges {
-  readonly additions: Script;
-  readonly removals: Script;
-}
+/** Milliseconds from now, by element; 0 removes an element. */
+export type Lifetimes = Map<string, number>;
 
-/** Milliseconds from now, by element. */
-type Lifetimes = Map<string, number>;
+export interface LearnedChanges {
+  readonly additions: Lifetimes;
+  readonly removals: Lifetimes;
+}
 
 export class LearnedSets {
   readonly #clock: Clock;
@@ -64,21 +63,21 @@ export class LearnedSets {
   /** Returns the changes that make the elements of these sources equal to what the agent knows. */
   reread(ips: readonly Ip[]): LearnedChanges {
     const additions: Lifetimes = new Map();
-    const removals: string[] = [];
+    const removals: Lifetimes = new Map();
     for (const ip of ips) {
       const source = this.#sources.get(ip);
       if (!source) continue;
       const wanted = this.#wanted(source, ip, this.#learned?.(ip) ?? []);
       for (const element of source.elements.keys())
-        if (!wanted.has(element) && source.elements.delete(element)) removals.push(element);
+        if (!wanted.has(element) && source.elements.delete(element)) removals.set(element, 0);
       this.#extend(source, wanted, additions);
       if (source.selections.length === 0) this.#sources.delete(ip);
     }
-    return { additions: renewal(additions), removals: removal(removals) };
+    return { additions, removals };
   }
 
-  /** Returns the elements to add or renew for these addresses, by family; none if they last long enough. */
-  add(addresses: readonly LearnedAddress[]): ReadonlyMap<Family, readonly TimedElement[]> {
+  /** Returns the elements to add or renew for these addresses; none if they last long enough. */
+  add(addresses: readonly LearnedAddress[]): Lifetimes {
     const additions: Lifetimes = new Map();
     for (const [ip, own] of Map.groupBy(addresses, ({ source }) => source)) {
       const source = this.#sources.get(ip);
@@ -87,8 +86,7 @@ export class LearnedSets {
       this.#extend(source, this.#wanted(source, ip, own), additions);
       if (source.elements.size > known) this.#dropExpired(source);
     }
-    const elements = [...additions].map(([element, timeoutMs]) => ({ key: keyOf(element), timeoutMs }));
-    return Map.groupBy(elements, ({ key }) => (key.length === key4Bytes ? 4 : 6));
+    return additions;
   }
 
   #source(ip: Ip): Source {
@@ -127,40 +125,17 @@ export class LearnedSets {
   }
 }
 
+/** Returns the elements as the kernel stores them, by family. */
+export function timedElements(lifetimes: Lifetimes): ReadonlyMap<Family, readonly TimedElement[]> {
+  const elements = [...lifetimes].map(([element, timeoutMs]) => ({ key: keyOf(element), timeoutMs }));
+  return Map.groupBy(elements, ({ key }) => (key.length === key4Bytes ? 4 : 6));
+}
+
 /** Encodes `SOURCE . DESTINATION . NUMBER`. */
 function keyOf(element: string): Uint8Array {
   const [source, destination, number] = element.split(" . ") as [Ip, Ip, string];
   const mark = new Uint8Array(Uint32Array.of(Number(number)).buffer);
   return Buffer.concat([ipToBytes(source), ipToBytes(destination), mark]);
-}
-
-/** Adding an element again with the same timeout does not renew it. */
-function renewal(timeouts: Lifetimes): Script {
-  const timed = [...timeouts].map(([element, timeoutMs]) => `${element} timeout ${timeoutMs / 1000}s`);
-  return [
-    ...removal([...timeouts.keys()]),
-    ...bySet(timed, (set, own) => elementChanges(table, set, [], own)),
-  ];
-}
-
-/** Adding first makes the deletion succeed when an element has expired. */
-function removal(elements: readonly string[]): Script {
-  return bySet(elements, (set, own) => [
-    ...elementChanges(table, set, [], own),
-    ...elementChanges(table, set, own, []),
-  ]);
-}
-
-function bySet(
-  elements: readonly string[],
-  commands: (set: string, own: readonly string[]) => Script,
-): Script {
-  return families.flatMap(({ family }) =>
-    commands(
-      `names${family}`,
-      elements.filter((element) => element.includes(":") === (family === 6)),
-    ),
-  );
 }
 
 function isSame(a: readonly NameSelection[], b: readonly NameSelection[]): boolean {

@@ -20,8 +20,8 @@ import {
   peerGroup,
   selectsNetwork,
 } from "../../policy/index.ts";
+import { families, quoted } from "../tables/index.ts";
 import type { Direction } from "./filter-table.ts";
-import { families, quoted } from "./script.ts";
 
 export interface PolicyNetwork extends LabelledNetwork {
   readonly pools: readonly Cidr[];

@@ -10,7 +10,6 @@ import { requireSandbox } from "../../test/world.ts";
 import { refusalCountsSet } from "../nft/refusals.ts";
 import { probePorts } from "../path/path-prober.ts";
 import { containerProbeMarks } from "../path/probe-marks.ts";
-import { policyTableName } from "./filter-table.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
 requireSandbox();
@@ -25,7 +24,7 @@ test("they are not counted as refused packets, whether they start on this node o
   const input = () => inputOf([{ name: "closed", network: "a", endpoints: [], ingress: [] }], [db]);
   const filter = new PolicyFilter({ kernel, clock: systemClock, input });
   await filter.update();
-  const counts = () => kernel.traffic.nftCounts("inet", policyTableName, refusalCountsSet)?.packets;
+  const counts = () => kernel.traffic.nftCounts("inet", "heddle_policy", refusalCountsSet)?.packets;
 
   rig.send("probe", "local", target, 80);
   const { sourcePort, port } = probePorts;

@@ -75,4 +75,9 @@ export class DockerFilter {
   get removal(): unknown[] {
     return this.#listed.flatMap(filterRemoval);
   }
+
+  /** @throws as `Kernel.nftApply` */
+  async remove(): Promise<void> {
+    if (this.removal.length > 0) await this.#kernel.nftApply(this.removal);
+  }
 }

@@ -20,7 +20,7 @@ import {
   type KernelTopic,
 } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { acceptChain, nftFamily, nftTableName } from "../entry/ownership.ts";
+import { acceptChain } from "../entry/ownership.ts";
 import { type EntryTable, entryOperation } from "../entry/table-entry.ts";
 import { changesForwarding } from "../host/forwarding.ts";
 import {
@@ -34,9 +34,8 @@ import { observeSysctls } from "../host/sysctls.ts";
 import type { FenceInput } from "../nft/fence.ts";
 import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
 import { closureOf } from "../nft/routed-clients.ts";
-import { deleteTable, nodeTable } from "../nft/ruleset.ts";
-import { frameFamily, frameTable } from "../nft/segment.ts";
-import type { NftObject } from "../nft/syntax.ts";
+import { nodeTable } from "../nft/ruleset.ts";
+import { frameTable } from "../nft/segment.ts";
 import { transitLinks } from "../nft/transit.ts";
 import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
@@ -46,23 +45,21 @@ import type { Design } from "../plan/design.ts";
 import { DesignCache } from "../plan/design-cache.ts";
 import { orphanLinks, planDesign } from "../plan/plan.ts";
 import { removesPoolEntry } from "../plan/pool-entries.ts";
-import { policyTableName } from "../policy/filter-table.ts";
-import { crowdedTableName, endedTableName, segmentFamily } from "../policy/script.ts";
 import type { PoolGuard } from "../pool-guard.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { servicesTableName } from "../service-addresses/script.ts";
+import { coreTables, removeTables, type Table, tableTopic } from "../tables/index.ts";
 import type { Attachments } from "./attachments.ts";
 import { DockerFilter } from "./docker-filter.ts";
 import { HostSettings } from "./host-settings.ts";
 import type { LeaseTimer } from "./lease-timer.ts";
-import { OwnTable, tableTopic } from "./own-table.ts";
+import { OwnTable } from "./own-table.ts";
 import { brokenEntries, isLearned, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
 
 export interface NodePlan {
   readonly operations: readonly KernelOperation[];
   /** The operations in ip(8) syntax, one per line. */
   readonly words: readonly string[];
-  /** The nftables transaction, as libnftables-json(5) commands; absent when the table needs no change. */
+  /** The commands for nftables; absent when the table needs no change. */
   readonly ruleset?: readonly unknown[];
   readonly problems: readonly KernelFailure[];
   /** Another node is reached by VXLAN. */
@@ -80,8 +77,9 @@ interface Planned extends Omit<NodePlan, "words"> {
   readonly hasIpv6: boolean;
   readonly candidates: readonly DirectCandidate[];
   readonly desiredEntries: EntryTable;
-  /** The objects of the table after `ruleset`. */
-  readonly desiredTable: readonly NftObject[];
+  readonly desiredTable: readonly Table[];
+  /** The part of `ruleset` for Docker's tables. */
+  readonly ofDocker: readonly unknown[];
   readonly poolGuards: readonly PoolGuard[];
 }
 
@@ -114,6 +112,8 @@ interface KnownTables {
   readonly desired: NodeDesired;
 }
 
+const nodeTables = [coreTables.packets, coreTables.frames];
+
 export class NodePass {
   readonly #options: NodePassOptions;
   readonly #paths = new PathCache();
@@ -132,8 +132,8 @@ export class NodePass {
 
   constructor(options: NodePassOptions) {
     this.#options = options;
-    this.#packetTable = new OwnTable(options.kernel, nftFamily);
-    this.#frameTable = new OwnTable(options.kernel, frameFamily);
+    this.#packetTable = new OwnTable(options.kernel, coreTables.packets);
+    this.#frameTable = new OwnTable(options.kernel, coreTables.frames);
     this.#docker = new DockerFilter(options.kernel);
     this.settings = new HostSettings(options.kernel, options.journal);
   }
@@ -154,8 +154,8 @@ export class NodePass {
   /** Notes changes in the kernel that `restore` does not get. */
   changed(topics: ReadonlySet<KernelTopic>): void {
     for (const topic of topics)
-      if (topic === tableTopic(nftFamily)) this.#packetTable.isStale = true;
-      else if (topic === tableTopic(frameFamily)) this.#frameTable.isStale = true;
+      if (topic === tableTopic(coreTables.packets)) this.#packetTable.isStale = true;
+      else if (topic === tableTopic(coreTables.frames)) this.#frameTable.isStale = true;
       else if (topic.startsWith("nft ")) this.#docker.isStale = true;
       else if (topic !== "sysctl") this.#tables = undefined;
   }
@@ -228,7 +228,7 @@ export class NodePass {
       changesForwarding(operation) ? "forwarding" : removesPoolEntry(operation) ? "late" : "early",
     );
     const entries = await attachments.whileApplying(() => this.#apply(early, observed));
-    const unloaded = await this.#packetTable.load(plan.ruleset ?? [], plan.desiredTable);
+    const unloaded = await this.#packetTable.load(plan.desiredTable, plan.ofDocker);
     // Without the table, forwarding would make the host a router.
     const forwarding = this.#packetTable.exists ? plan.operations.filter(changesForwarding) : [];
     entries.push(...(await this.settings.forward(forwarding, observed, (due) => this.#apply(due, observed))));
@@ -248,7 +248,10 @@ export class NodePass {
   async purge(): Promise<NodePlan> {
     const { observed, ...plan } = await this.#planPurge();
     const problems = await this.#apply(plan.operations, observed);
-    const left = [...plan.problems, ...problems, ...(await this.#packetTable.load(plan.ruleset ?? [], []))];
+    const left = [...plan.problems, ...problems];
+    const report = (error: unknown) => left.push(problemOf(`nft table ${coreTables.packets.name}`, error));
+    await this.#docker.remove().catch(report);
+    await removeTables(this.#options.kernel, nodeTables).catch(report);
     if (left.length === 0) await this.settings.clear();
     return { ...plan, problems: left };
   }
@@ -271,29 +274,12 @@ export class NodePass {
       ...planRemoval(observed),
       ...planOriginalSettings(state, { ...observed, sysctls }, unneeded),
     ];
-    const tables: { readonly family: string; readonly name: string }[] = [];
-    if (this.#packetTable.exists) tables.push({ family: nftFamily, name: nftTableName });
-    if (this.#frameTable.exists) tables.push({ family: frameFamily, name: nftTableName });
-    for (const [family, name] of [
-      [nftFamily, servicesTableName],
-      [segmentFamily, policyTableName],
-      [nftFamily, policyTableName],
-      [nftFamily, endedTableName],
-      [nftFamily, crowdedTableName],
-    ] as const)
-      if (await this.#hasTable(family, name)) tables.push({ family, name });
-    const ruleset = [
-      ...tables.flatMap(({ family, name }) => deleteTable(name, family)),
-      // Also if nft could not list it.
-      ...deleteTable(policyTableName),
-      ...this.#docker.removal,
-    ];
     const words = [
       ...wordsOf(operations, observed),
-      ...tables.map(({ family, name }) => `nft delete table ${family} ${name}`),
+      ...(await removeTables(this.#options.kernel, nodeTables, true)),
       ...(this.#docker.removal.length > 0 ? [`remove the chain ${acceptChain} from iptables`] : []),
     ];
-    return { operations, words, ruleset, problems, usesVxlan: false, observed };
+    return { operations, words, problems, usesVxlan: false, observed };
   }
 
   /** Reads only the links, which have settings of their own, if the tables are `known`. */
@@ -321,7 +307,8 @@ export class NodePass {
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
     const { problems, usesVxlan, candidates, poolGuards } = design;
-    const { commands, desiredTable } = this.#planRuleset(desired, observed, design);
+    const { desiredTable, ofDocker } = this.#planRuleset(desired, observed, design);
+    const commands = [...this.#packetTable.commands(desiredTable), ...ofDocker];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     return {
       operations,
@@ -331,12 +318,12 @@ export class NodePass {
       candidates,
       desiredEntries: design.entries,
       desiredTable,
+      ofDocker,
       poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
     };
   }
 
-  /** With hundreds of networks, building the table is most of the work of a pass. So it is left out while nothing changes. */
   #planRuleset(desired: NodeDesired, observed: NodeObserved, { poolGuards, devices }: Design) {
     const { endpoints: _endpoints, leaseEndMs, ...fabric } = desired;
     const closure = closureOf(desired, this.#docker);
@@ -350,12 +337,11 @@ export class NodePass {
       closure,
     };
     const source = { input, hasFence: leaseEndMs !== undefined };
-    const ofDocker = this.#docker.commands(desired, closure !== undefined);
-    if (ofDocker.length === 0 && this.#packetTable.isSettledFor(source))
-      return { commands: [], desiredTable: [] };
-    const objects = nodeTable({ ...input, ...this.#fenceOf(desired) });
-    const desiredTable = desired.extension?.table(objects) ?? objects;
-    return { commands: [...this.#packetTable.commands(desiredTable, source), ...ofDocker], desiredTable };
+    const desiredTable = this.#packetTable.design(source, () => {
+      const objects = nodeTable({ ...input, ...this.#fenceOf(desired) });
+      return desired.extension?.table(objects) ?? objects;
+    });
+    return { desiredTable, ofDocker: this.#docker.commands(desired, closure !== undefined) };
   }
 
   #fenceOf({ leaseEndMs }: NodeDesired): FenceInput {
@@ -396,15 +382,9 @@ export class NodePass {
 
   /** Has a transaction of its own, because a kernel may lack the family. */
   #loadFrameTable(desired: NodeDesired): Promise<KernelFailure[]> {
-    const table = frameTable(desired.networks, this.#fenceOf(desired));
-    return this.#frameTable.load(this.#frameTable.commands(table), table);
-  }
-
-  /** A failure concerns every table, so `#refreshTables` reports it. */
-  #hasTable(family: string, name: string): Promise<boolean> {
-    return this.#options.kernel.nftTable(family, name).then(
-      (table) => table !== undefined,
-      () => false,
+    const source = { networks: desired.networks, hasFence: desired.leaseEndMs !== undefined };
+    return this.#frameTable.load(
+      this.#frameTable.design(source, () => frameTable(desired.networks, this.#fenceOf(desired))),
     );
   }
 

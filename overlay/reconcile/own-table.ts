@@ -1,64 +1,101 @@
 /**
- * The known contents of one nftables table `heddle`. Listing it starts a process, and leaves 12 MB of garbage with 200 networks. So
- * that happens only after another program changed the table, or in a thorough pass if nftables has changed at all since the last
- * listing. A table loaded here counts as known.
+ * One nftables table `heddle` in the passes of the reconciler, which decide when its keeper lists and changes it. A listing starts
+ * a process, and leaves 12 MB of garbage with 200 networks. So that happens only after another program changed the table, or in
+ * a thorough pass if nftables has changed at all since the last listing.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Kernel, NftTopic } from "../../kernel/index.ts";
-import { nftTableName } from "../entry/ownership.ts";
-import { canonicalTable } from "../nft/canonical.ts";
-import { lacksRecording, startRecording } from "../nft/refusals.ts";
-import { replaceTable } from "../nft/ruleset.ts";
+import type { Kernel } from "../../kernel/index.ts";
 import type { NftObject } from "../nft/syntax.ts";
-import { changeTable } from "../nft/table-changes.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-
-export function tableTopic(family: string): NftTopic {
-  return `nft ${family} ${nftTableName}`;
-}
+import { type Table, TableKeeper, type TableName } from "../tables/index.ts";
+import { jsonNotation, tablesOf } from "../tables/json-notation.ts";
 
 export class OwnTable {
   readonly #kernel: Kernel;
-  readonly family: string;
+  readonly #name: TableName;
+  readonly #keeper: TableKeeper;
   /** The next pass must list the table. */
   isStale = true;
-  /** Canonical text of the table, empty for none; undefined when unknown. */
-  #contents: string | undefined;
-  /** Contents of the table before its last replacement. */
-  #replaced: string | undefined;
+  /** The table before its last change. */
+  #replaced: Table | undefined;
   /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
-  #spelling: { readonly listed: string; readonly written: string } | undefined;
-  /** The last change failed. An object of another program may be the cause, so the next one replaces the table. */
-  #wasRefused = false;
-  /** The contents that last needed no change, and the data from which their objects were built. */
-  #settled: { readonly contents: string; readonly source: object } | undefined;
+  #spelling: { readonly listed: Table; readonly written: Table } | undefined;
+  /** The last design, and the data from which it was built. */
+  #designed: { readonly tables: readonly Table[]; readonly source: object } | undefined;
   /** The count of other programs' transactions before the last listing; undefined after an own change. */
   #listedAt: number | undefined;
 
-  #lacksRecording = false;
-  /** Why refused packets are not recorded. They are refused anyway. */
-  recordingProblem: KernelFailure | undefined;
-
-  constructor(kernel: Kernel, family: string) {
+  constructor(kernel: Kernel, name: TableName) {
     this.#kernel = kernel;
-    this.family = family;
+    this.#name = name;
+    const read = (table: TableName, listing: readonly unknown[]) => {
+      const found = jsonNotation.read(table, listing);
+      const { listed, written = found } = this.#spelling ?? {};
+      return isDeepStrictEqual(found.parts, listed?.parts) ? { ...found, parts: written.parts } : found;
+    };
+    this.#keeper = new TableKeeper({ kernel, tables: [name], notation: { ...jsonNotation, read } });
   }
 
   get exists(): boolean {
-    return Boolean(this.#contents);
+    return this.#keeper.current?.length === 1;
+  }
+
+  get recordingProblem(): KernelFailure | undefined {
+    return this.#keeper.recordingProblem;
   }
 
   refresh(): Promise<KernelFailure[]> {
     this.isStale = false;
-    return this.#settle(async () => {
-      this.#listedAt = this.#foreignChanges();
-      return (await this.#kernel.nftTable(this.family, nftTableName)) ?? [];
-    });
+    this.#listedAt = this.#foreignChanges();
+    return this.#failuresOf(this.#keeper.refresh());
   }
 
   /** True if another listing would return the same as the last one, even if a notification was lost. */
   isAsListed(): boolean {
     return !this.isStale && this.#listedAt !== undefined && this.#listedAt === this.#foreignChanges();
+  }
+
+  /**
+   * Returns the table with the objects of `build`. With hundreds of networks, building them is most of the work of a pass. So
+   * that is left out while the kernel has the table of an equal `source`.
+   */
+  design(source: object, build: () => readonly NftObject[]): readonly Table[] {
+    const last = this.#designed;
+    if (last && isDeepStrictEqual(last.source, source) && this.commands(last.tables).length === 0)
+      return last.tables;
+    this.#designed = { source, tables: tablesOf(this.#name, build()) };
+    return this.#designed.tables;
+  }
+
+  /** Returns the commands of `load`; none while the kernel's table is unknown. */
+  commands(desired: readonly Table[]): readonly unknown[] {
+    return this.#keeper.current ? this.#keeper.plan(desired) : [];
+  }
+
+  /** After a refusal, it does nothing until the table is listed again. For `beside`, see `TableKeeper.apply`. */
+  async load(desired: readonly Table[], beside: readonly unknown[] = []): Promise<KernelFailure[]> {
+    const before = this.#keeper.current;
+    if (!before) return [];
+    const isChange = this.commands(desired).length > 0;
+    if (isChange) this.#listedAt = undefined;
+    const failures = await this.#failuresOf(this.#keeper.apply(desired, beside));
+    if (isChange && failures.length === 0) await this.#learnSpelling(before[0], desired[0]);
+    return failures;
+  }
+
+  /**
+   * Learns how this nft lists the table. If the table reads the same after a change as before, it was
+   * correct before, and nft only lists it differently. Runs only when a table reads the same for the second
+   * time, so that a single repair needs no further listing.
+   */
+  async #learnSpelling(before: Table | undefined, written: Table | undefined): Promise<void> {
+    const isRepeated = isDeepStrictEqual(before?.parts, this.#replaced?.parts);
+    this.#replaced = before;
+    if (!before?.parts.length || !written || !isRepeated) return;
+    await this.refresh();
+    if (!isDeepStrictEqual(this.#keeper.current?.[0]?.parts, before.parts)) return;
+    this.#spelling = { listed: before, written };
+    await this.refresh();
   }
 
   #foreignChanges(): number | undefined {
@@ -70,82 +107,13 @@ export class OwnTable {
     }
   }
 
-  /** True if objects built from equal data needed no commands, and the table has not changed since. */
-  isSettledFor(source: object): boolean {
-    const settled = this.#settled;
-    return (
-      settled !== undefined &&
-      settled.contents === this.#contents &&
-      isDeepStrictEqual(settled.source, source)
-    );
-  }
-
-  /**
-   * Returns the commands that give the table these objects; none while its contents are unknown. `source` is all the data
-   * that decides about their canonical text.
-   */
-  commands(desired: readonly NftObject[], source?: object): readonly unknown[] {
-    this.#settled = undefined;
-    if (this.#contents === undefined) return [];
-    if (this.#contents === canonicalTable(desired)) {
-      this.#settled = source && { contents: this.#contents, source };
-      return [];
-    }
-    const change = this.#wasRefused ? undefined : changeTable(this.#contents, desired);
-    return change ?? replaceTable(desired, this.family);
-  }
-
-  /** Runs commands after which the table has these objects. After a refusal it is unknown until it is listed again. */
-  async load(commands: readonly unknown[], desired: readonly NftObject[]): Promise<KernelFailure[]> {
-    const problems = commands.length === 0 ? [] : await this.#replace(commands, desired);
-    if (this.#lacksRecording) {
-      this.#lacksRecording = false;
-      this.recordingProblem = await startRecording(this.#kernel, `${this.family} ${nftTableName}`);
-    }
-    return problems;
-  }
-
-  async #replace(commands: readonly unknown[], desired: readonly NftObject[]): Promise<KernelFailure[]> {
-    const before = this.#contents;
-    this.#listedAt = undefined;
-    const problems = await this.#settle(async () => {
-      await this.#kernel.nftApply(commands);
-      return desired;
-    });
-    this.#wasRefused = problems.length > 0;
-    if (before !== this.#contents) await this.#learnSpelling(before);
-    return problems;
-  }
-
-  /**
-   * Learns how this nft lists the table. If the table reads the same after a replacement as before, it was
-   * correct before, and nft only lists it differently. Runs only when a table reads the same for the second
-   * time, so that a single repair needs no further listing.
-   */
-  async #learnSpelling(before: string | undefined): Promise<void> {
-    const written = this.#contents;
-    const isRepeated = before === this.#replaced;
-    this.#replaced = before;
-    if (!before || !written || !isRepeated) return;
-    await this.refresh();
-    if (this.#contents !== before) return;
-    this.#spelling = { listed: before, written };
-    this.#contents = written;
-  }
-
-  async #settle(work: () => Promise<readonly unknown[]>): Promise<KernelFailure[]> {
-    this.#contents = undefined;
+  async #failuresOf(work: Promise<unknown>): Promise<KernelFailure[]> {
     try {
-      const objects = await work();
-      const text = canonicalTable(objects);
-      this.#lacksRecording = lacksRecording(objects);
-      const contents = text === this.#spelling?.listed ? this.#spelling.written : text;
-      // Keeps one copy of a large text instead of two.
-      this.#contents = contents === this.#settled?.contents ? this.#settled.contents : contents;
+      await work;
       return [];
     } catch (error) {
       this.isStale = true;
-      return [problemOf(`nft table ${nftTableName}`, error)];
+      return [problemOf(`nft table ${this.#name.name}`, error)];
     }
   }
 }

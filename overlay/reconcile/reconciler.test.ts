@@ -457,13 +457,11 @@ describe("Reconciler.purge", () => {
     kernel.addNetns("/run/netns/c1");
     reconciler.setDesired({ ...desired, endpoints: [await reconciler.attach(specOf("c1"))] });
     await reconciler.reconcileNow();
-    await kernel.nftApply([{ add: { table: { family: "inet", name: "heddle_policy" } } }]);
     expect(await snapshot(kernel)).not.toEqual(before);
     const words = (await reconciler.dryPurge()).words;
     expect(words).toContain("nft delete table inet heddle");
     expect(await reconciler.purge()).toMatchObject({ problems: [], words });
     expect(await snapshot(kernel)).toEqual(before);
-    expect(await kernel.nftTable("inet", "heddle_policy")).toBeUndefined();
     expect((await reconciler.dryPurge()).operations).toEqual([]);
   });
 

@@ -14,19 +14,17 @@ import type { NodeDesired } from "../desired.ts";
 import { checkEndpoint } from "../endpoint/check.ts";
 import { EndpointChurn } from "../endpoint/churn.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../endpoint/spec.ts";
-import { nftFamily } from "../entry/ownership.ts";
 import type { HostStateJournal } from "../host/host-state.ts";
-import { frameFamily } from "../nft/segment.ts";
 import { ownUdpPorts } from "../nft/source-scope.ts";
 import { PathDemand } from "../path/path-demand.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/path-prober.ts";
 import { ProbeBudget } from "../path/probe-budget.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
+import { coreTables, tableTopic } from "../tables/index.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { dockerFilterTopics } from "./docker-filter.ts";
 import { LeaseTimer } from "./lease-timer.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";
-import { tableTopic } from "./own-table.ts";
 import { Pace, type PaceLimits } from "./pace.ts";
 
 export const reconcilerDefaults = {
@@ -86,8 +84,8 @@ const topics: readonly KernelTopic[] = [
   "rule",
   "neighbour",
   "sysctl",
-  tableTopic(nftFamily),
-  tableTopic(frameFamily),
+  tableTopic(coreTables.packets),
+  tableTopic(coreTables.frames),
   ...dockerFilterTopics,
 ];
 const emptyResult: PassResult = {

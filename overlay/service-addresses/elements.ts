@@ -89,9 +89,6 @@ export function serviceElements(
   return { maps, chains };
 }
 
-/** A service that does not exist. */
-export const noElements = serviceElements({ addresses: [], isSticky: false, targets: [] });
-
 interface Reached {
   readonly key: string;
   readonly weight: number;

@@ -1,8 +1,7 @@
 /** Reads where the kernel's balancing table sends connections, for `heddle trace`. */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { nftFamily } from "../entry/ownership.ts";
-import { servicesTableName } from "./script.ts";
+import { declared } from "./declared.ts";
 
 interface Tuple {
   readonly concat?: readonly unknown[];
@@ -18,7 +17,8 @@ export async function readServiceTargets(
   address: Ip,
   port: number,
 ): Promise<readonly string[]> {
-  const objects = ((await kernel.nftTable(nftFamily, servicesTableName)) ?? []) as readonly ListedObject[];
+  const { family, name: table } = declared.tables.services;
+  const objects = ((await kernel.nftTable(family, table)) ?? []) as readonly ListedObject[];
   const valuesIn = (name: string) =>
     (objects.find(({ map }) => map?.name === `${name}${familyOf(address)}`)?.map?.elem ?? [])
       .filter(([{ concat: key = [] }]) => key[0] === address && key[1] === port)

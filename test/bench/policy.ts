@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { type Ip, ipAdd, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
-import { type FilterInput, type PolicyEndpoint, PolicyFilter, policyTableName } from "../../overlay/index.ts";
+import { type FilterInput, type PolicyEndpoint, PolicyFilter } from "../../overlay/index.ts";
 import {
   type LabelSelector,
   labelSelector,
@@ -56,7 +56,7 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
     await update("endpoint", { endpoints: endpoints.toSpliced(2, 1) });
     await update("peer", { remoteMembers: (group) => (group === joinedGroup ? joined : members) });
     await filter.stop();
-    nft(`delete table inet ${policyTableName}`);
+    nft("delete table inet heddle_policy");
     const apply = async (step: Step, text: string) => {
       byHand[step].push(await costOf(async () => nft(text)));
     };

@@ -1,6 +1,7 @@
 /** The allow-lists of host/firewalls/known, on rules as the real nft and iptables print them. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { type HostView, readUnknownRules } from "../../host/index.ts";
+import { ownTables } from "../fixtures/nft-tables.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -18,7 +19,7 @@ beforeEach(() => void nft("flush ruleset"));
 
 const nft = (input: string) => host.run(["nft", "-f", "-"], { input: `${input}\n` });
 const legacyTables = new URL("../../kernel/bpf/legacy-tables.ts", import.meta.url);
-const options = { tunnelPort: 4789, harmless: [] };
+const options = { ownTables, tunnelPort: 4789, harmless: [] };
 
 /** Loads rules that `; ` separates, and creates the chains that they name. */
 function iptables(rules: string, table = "filter", program = "iptables-nft", on = host): void {

@@ -8,6 +8,7 @@ import { ContainerHistory, type Holder } from "../../features/flow-log/agent/con
 import { FlowLog } from "../../features/flow-log/agent/flow-log.ts";
 import { NetworkArrivals } from "../../features/flow-log/agent/network-arrivals.ts";
 import { FlowCollector } from "../../features/flow-log/collector/flow-collector.ts";
+import { declared } from "../../features/policy/declared.ts";
 import type { Connection, NftCounts, TrackedConnection } from "../../kernel/index.ts";
 import { fixedRefusals, type PublishedPort } from "../../overlay/index.ts";
 import type { NetworkPolicy } from "../../policy/index.ts";
@@ -81,6 +82,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
   const endpoints = () => [...holders.keys()].map((ip) => ({ network: "shop", ips: [parseIp(ip)], labels }));
   const log = new FlowLog({
     node,
+    tables: Object.values(declared.tables),
     clock,
     view: () => view,
     knownSinceMs: (network) => state.arrivals.sinceMs(network),

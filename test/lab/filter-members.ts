@@ -5,7 +5,6 @@ import {
   type FilterInput,
   type LearnedAddress,
   type PolicyFilter,
-  policyTableName,
   refusalCountsSet,
 } from "../../overlay/index.ts";
 import {
@@ -143,7 +142,7 @@ export function inputOf(policies: readonly NetworkPolicy[], all = members): Filt
 
 /** Returns the packets that audit mode counts while `send` runs, in the form of `expectedAudits`. */
 export function countAudits(kernel: Kernel, filter: PolicyFilter, send: () => void): Record<string, number> {
-  const read = () => kernel.traffic.nftCounts("inet", policyTableName, refusalCountsSet)?.packets;
+  const read = () => kernel.traffic.nftCounts("inet", "heddle_policy", refusalCountsSet)?.packets;
   const before = read();
   send();
   const after = read();

@@ -1,5 +1,6 @@
 /** Judges the firewalls of a lab's host as its agent does. */
 import { type HostView, readUnknownRules, systemHost, type UnknownRules } from "../../host/index.ts";
+import { ownTables } from "../fixtures/nft-tables.ts";
 import type { Host } from "./host.ts";
 
 /** Matches the result for a host that keeps the whole fast path. */
@@ -14,5 +15,5 @@ export function viewOf(host: Host): HostView {
 }
 
 export function unknownRulesOn(host: Host, harmless: readonly string[] = []): Promise<UnknownRules> {
-  return readUnknownRules(viewOf(host), { tunnelPort: 4789, harmless });
+  return readUnknownRules(viewOf(host), { ownTables, tunnelPort: 4789, harmless });
 }

@@ -80,7 +80,7 @@ export function traceHops(): string[] {
 }
 
 export function nftTables(): string[] {
-  return find(files, /const \w*[tT]able\w* = [^;]*?"(heddle\w*)"/g);
+  return find(files, /family: "(?:inet|bridge)",\s+name: "(heddle\w*)"/g);
 }
 
 /** Returns whole names and prefixes alike. */

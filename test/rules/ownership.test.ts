@@ -4,6 +4,7 @@
  */
 import { expect, test } from "vitest";
 import { type OwnedKind, ownedKinds } from "../../features/tenants/ownership.ts";
+import { ownTables } from "../fixtures/nft-tables.ts";
 import { hasOwner, ownedKeys } from "../fixtures/owned-keys.ts";
 import { productFiles } from "./source-files.ts";
 
@@ -48,8 +49,6 @@ test("every kind of holdings in the table has its reader for the removal of a te
 });
 
 test("every table of nftables has a row in the table of ownership", () => {
-  const listing = files.find(({ path }) => path === "host/firewalls/known/listing.ts")?.text ?? "";
-  const suffixes = /heddle\(\?:_\(\?:([\w|]+)\)/.exec(listing)?.[1]?.split("|") ?? [];
-  const listed = ownedKinds.flatMap(({ tables = [] }: OwnedKind) => tables);
-  expect(listed.toSorted()).toEqual(["heddle", ...suffixes.map((each) => `heddle_${each}`)].toSorted());
+  const rows: readonly string[] = ownedKinds.map(({ what }) => what);
+  expect(ownTables.filter(({ holds }) => !rows.includes(holds))).toEqual([]);
 });

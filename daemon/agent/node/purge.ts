@@ -9,8 +9,8 @@ import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import type { KernelFailure } from "../../../overlay/index.ts";
-import type { AgentPart, Purge } from "../agent-part.ts";
+import { type KernelFailure, removeTables } from "../../../overlay/index.ts";
+import { type AgentPart, declaredTables, type Purge } from "../agent-part.ts";
 import { journalPath, openAgentJournal } from "./agent-journal.ts";
 
 export interface PurgeOptions {
@@ -51,6 +51,9 @@ export async function purgeParts(
   const steps: string[] = [];
   for (const { name, purge } of purges)
     steps.push(...((await attempt(name, () => purge.undo?.(isDryRun))) ?? []));
+  // Only now, because policies must last as long as the containers' links. In a dry run, a part may have listed its table already.
+  const ofTables = await attempt("nftables", () => removeTables(kernel, declaredTables(parts), isDryRun));
+  steps.push(...(ofTables ?? []).filter((step) => !steps.includes(step)));
   if (!isDryRun) for (const { name, purge } of purges) await attempt(name, () => purge.sweep?.());
   await journal?.close();
   if (!isDryRun) assertComplete(problems);

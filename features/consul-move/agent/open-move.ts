@@ -1,8 +1,7 @@
 /** Connects the objects of a move to the agent. Loaded only with `--beside-consul`. */
 import { statSync } from "node:fs";
 import type { ApiHandler } from "../../../api/index.ts";
-import { pause, waitInBackground } from "../../../base/clock/index.ts";
-import { forEachEvent } from "../../../base/defects/index.ts";
+import { waitInBackground } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon/agent/index.ts";
@@ -12,7 +11,7 @@ import { tokenFix } from "../consul-api.ts";
 import { readDefaultToken } from "../host/default-token.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
-import { redirectTableName, spareOffset } from "../host/places.ts";
+import { spareOffset } from "../host/places.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Order, orderPath, orderShape, questionKind, questionShape } from "../messages.ts";
 import { Gate } from "./gate.ts";
@@ -21,8 +20,6 @@ import { passToConsul } from "./pass-to-consul.ts";
 import { Redirect } from "./redirect.ts";
 
 const orderTimeoutMs = 2000;
-/** Keeps a program that undoes each repair from causing a busy loop. */
-const repairPauseMs = 50;
 
 export interface MoveNeeds extends Pick<HostMoveOptions, "registrations" | "flush"> {
   readonly node: string;
@@ -84,20 +81,11 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       hasDnsPort = true;
     },
   });
-  const stopping = new AbortController();
-  teardown.add("move from Consul", () => {
-    stopping.abort();
-    return move.close();
-  });
+  teardown.add("move from Consul", () => redirect.close().then(() => move.close()));
   return {
     aroundApi: (handle: ApiHandler) => gate.around(handle),
     async start() {
-      const changes = kernel.events([`nft inet ${redirectTableName}`], stopping.signal);
-      forEachEvent("repair the redirect of Consul's ports", changes, async () => {
-        redirect.invalidate();
-        move.catchUp();
-        await pause(clock, repairPauseMs, stopping.signal);
-      });
+      redirect.follow(() => move.catchUp());
       move.catchUp();
     },
     awaitsRights: () => !move.isImported,

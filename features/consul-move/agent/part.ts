@@ -8,11 +8,13 @@ import {
   registrationsPart,
   rightsPart,
 } from "../../../daemon/agent/index.ts";
-import type { Kernel } from "../../../kernel/index.ts";
-import { isFinished, movePaths, redirectTableName } from "../host/places.ts";
+import { removeTables } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
+import { isFinished, movePaths } from "../host/places.ts";
 
 export const consulMovePart = agentPart({
   name: "move from Consul",
+  declared,
   needs: {
     node: nodePart,
     registrations: registrationsPart,
@@ -21,7 +23,8 @@ export const consulMovePart = agentPart({
     rights: rightsPart,
   },
   async open(context, { node, registrations, connection, dns, rights }) {
-    if (!context.options.isBesideConsul) return { start: () => removeTable(context.kernel, false) };
+    if (!context.options.isBesideConsul)
+      return { start: () => removeTables(context.kernel, [declared.tables.redirect]) };
     const { openMove } = await import("./open-move.ts");
     const flush = () => Promise.all([connection.client.flushRegistrations(), rights.own.refresh()]);
     return openMove(context, {
@@ -38,16 +41,10 @@ export const consulMovePart = agentPart({
     // After a switch the progress stays too, so that the next start does not take the clients from Consul again.
     const isBeside = existsSync(progress) && readFileSync(progress, "utf8").includes('"stage":"beside"');
     return {
-      undo: (isDryRun) => removeTable(kernel, isDryRun),
+      // At once, because the clients reach nothing until then.
+      undo: (isDryRun) => removeTables(kernel, [declared.tables.redirect], isDryRun),
       // The settings stay, because the configuration may still name them.
       files: isFinished(dataDir) ? [] : [redirect, access, ...(isBeside ? [progress] : [])],
     };
   },
 });
-
-async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly string[]> {
-  if (!(await kernel.nftTable("inet", redirectTableName))) return [];
-  const command = `delete table inet ${redirectTableName}`;
-  if (!isDryRun) await kernel.nftApply(`${command}\n`);
-  return [`nft ${command}`];
-}

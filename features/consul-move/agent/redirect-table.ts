@@ -5,8 +5,10 @@
  * firewall and its NAT rules therefore see only Consul's ports, and apply as before. Other machines never reach a spare port.
  */
 import { type HostPort, isWildcard } from "../../../daemon/index.ts";
+import { baseChain, namedSet, oneGroup, type Table } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import { ownSources } from "../host/local-consul.ts";
-import { redirectTableName, spareOffset } from "../host/places.ts";
+import { spareOffset } from "../host/places.ts";
 
 export interface RedirectedPorts {
   /** Consul's listeners. */
@@ -22,10 +24,7 @@ export interface RedirectedPorts {
  */
 export type RedirectForm = "none" | "new" | "all" | "old";
 
-const table = `inet ${redirectTableName}`;
-
-/** Returns one transaction that works whether the table exists or not. */
-export function redirectScript({ tcp, udp, spare }: RedirectedPorts, form: RedirectForm): string {
+export function redirectTable({ tcp, udp, spare }: RedirectedPorts, form: RedirectForm): Table {
   const spares = `meta l4proto { tcp, udp } th dport { ${spare.join(", ")} }`;
   const isChanging = form === "new" || form === "old";
   const towards = (protocol: string, { ip, port }: HostPort) =>
@@ -51,17 +50,11 @@ export function redirectScript({ tcp, udp, spare }: RedirectedPorts, form: Redir
     form === "none"
       ? { input: [`iif != lo ${spares} drop`], output: [] }
       : { input: inward, output: outward };
-  return [
-    `add table ${table}`,
-    `add set ${table} recent { type inet_service; flags dynamic; size 65536; }`,
-    `add chain ${table} input { type filter hook input priority 2000; policy accept; }`,
-    `add chain ${table} output { type filter hook output priority -450; policy accept; }`,
-    `flush table ${table}`,
-    // A packet that is inside the previous rules still needs the set.
-    ...(isChanging ? [`flush set ${table} recent`] : []),
-    ...Object.entries(rules).flatMap(([chain, each]) =>
-      each.map((rule) => `add rule ${table} ${chain} ${rule}`),
-    ),
-    "",
-  ].join("\n");
+  const parts = [
+    // It starts empty in the forms that use it. In the others, a packet that is inside the previous rules still needs it.
+    namedSet("recent", "inet_service; flags dynamic; size 65536", isChanging ? oneGroup([]) : undefined),
+    baseChain({ name: "input", hook: "input", priority: 2000 }, rules.input),
+    baseChain({ name: "output", hook: "output", priority: -450 }, rules.output),
+  ];
+  return { ...declared.tables.redirect, parts };
 }

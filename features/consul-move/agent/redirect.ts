@@ -6,13 +6,16 @@ import { existsSync, rmSync } from "node:fs";
 import type { Clock } from "../../../base/clock/index.ts";
 import { covers, type HostPort, isWildcard } from "../../../daemon/index.ts";
 import type { Kernel, TcpConnection } from "../../../kernel/index.ts";
+import { TableKeeper, type TableKernel, tableScript } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import { isOwnSource } from "../host/local-consul.ts";
 import type { MoveFiles } from "../host/move-files.ts";
 import { spareOffset } from "../host/places.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { type RedirectedPorts, type RedirectForm, redirectScript } from "./redirect-table.ts";
+import { type RedirectedPorts, type RedirectForm, redirectTable } from "./redirect-table.ts";
 
 const lookEveryMs = 5;
+const repairPauseMs = 50;
 /** A client that has paused for this long is unlikely to send its next request at this moment. */
 const pauseMinMs = 20;
 /** A request that has had no answer for this long is a blocking query. */
@@ -30,7 +33,7 @@ const isUnused: Moment = ({ receivedAgoMs, sentAgoMs }, part) =>
   part >= 0.8 && Math.min(receivedAgoMs, sentAgoMs) >= blockedMinMs;
 
 export interface RedirectOptions {
-  readonly kernel: Pick<Kernel, "nftApply" | "resetConnections">;
+  readonly kernel: TableKernel & Pick<Kernel, "resetConnections">;
   readonly clock: Clock;
   readonly files: MoveFiles;
   readonly ports: RedirectedPorts;
@@ -38,11 +41,13 @@ export interface RedirectOptions {
 
 export class Redirect {
   readonly #options: RedirectOptions;
+  readonly #keeper: TableKeeper;
   /** Undefined while the kernel's table is unknown. */
   #form: RedirectForm | undefined;
 
   constructor(options: RedirectOptions) {
     this.#options = options;
+    this.#keeper = new TableKeeper({ kernel: options.kernel, tables: [declared.tables.redirect] });
   }
 
   /** True from the start of `turnOn` to the end of `turnOff`, also across restarts. */
@@ -50,9 +55,18 @@ export class Redirect {
     return existsSync(this.#options.files.paths.redirect);
   }
 
-  /** Makes the next call write the table, because another program has changed it. */
-  invalidate(): void {
-    this.#form = undefined;
+  /** Calls the listener when another program has changed the table, so that it calls `restore`. */
+  follow(listener: () => void): void {
+    const repair = () => {
+      this.#form = undefined;
+      listener();
+    };
+    this.#keeper.follow(this.#options.clock, repair, repairPauseMs);
+  }
+
+  /** The table stays. */
+  close(): Promise<void> {
+    return this.#keeper.close();
   }
 
   /** Loads the table that `isOn` asks for, unless the kernel has it. Clients may have reached Consul without it. */
@@ -67,12 +81,12 @@ export class Redirect {
   async turnOn(): Promise<void> {
     if (this.isOn) return this.restore();
     const { files, ports } = this.#options;
-    files.write("redirect", redirectScript(ports, "all"));
+    files.write("redirect", tableScript(redirectTable(ports, "all")));
     try {
       await this.#load("new");
       await this.#resetWhen(isBetweenRequests, ports.tcp);
     } finally {
-      this.invalidate();
+      this.#form = undefined;
     }
     await this.restore();
   }
@@ -89,24 +103,25 @@ export class Redirect {
         ports.tcp.map(({ ip, port }) => ({ ip, port: port + spareOffset })),
       );
     } finally {
-      this.invalidate();
+      this.#form = undefined;
     }
     rmSync(files.paths.redirect, { force: true });
     await this.restore();
   }
 
   async #load(form: RedirectForm): Promise<void> {
-    const { kernel, ports } = this.#options;
     this.#form = form;
-    await kernel.nftApply(redirectScript(ports, form)).catch((error: unknown) => {
-      this.invalidate();
+    // The set of recent connections is emptied only when the keeper takes the table over.
+    if (form === "new" || form === "old") this.#keeper.invalidate();
+    await this.#keeper.apply([redirectTable(this.#options.ports, form)]).catch((error: unknown) => {
+      this.#form = undefined;
       throw error;
     });
   }
 
   async #resetOlder(): Promise<void> {
     await this.#reset(this.#options.ports.tcp, () => true).catch((error: unknown) => {
-      this.invalidate();
+      this.#form = undefined;
       throw error;
     });
   }

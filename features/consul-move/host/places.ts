@@ -1,8 +1,6 @@
-/** The places of a move on one host: its files, its nftables table, and the spare ports. Every process loads this file. */
+/** The places of a move on one host: its files and the spare ports. Every process loads this file. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-
-export const redirectTableName = "heddle_consul";
 
 /** While Consul has its ports, each listener of Heddle has a port that is higher by this number. */
 export const spareOffset = 10_000;

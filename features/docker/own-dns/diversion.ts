@@ -14,9 +14,10 @@ import { type Clock, every, type Timer, waitAtMost } from "../../../base/clock/i
 import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { Datagram, DatagramSender, Kernel, TimedElement } from "../../../kernel/index.ts";
+import { TableKeeper } from "../../../overlay/index.ts";
 import { type ContainerFacts, hasOwnDns } from "../../../plugins/index.ts";
 import { ownDnsLimits } from "./limits.ts";
-import { logGroup, passedHopLimit, removal, renew, type SetName, timed } from "./table.ts";
+import { logGroup, ownDnsTable, passedHopLimit, type SetName, timed } from "./table.ts";
 
 export interface DiversionOptions {
   readonly kernel: Kernel;
@@ -53,6 +54,7 @@ export class Diversion {
   readonly #learned = new Listeners();
   readonly #inProgress = new Map<Ip, number>();
   readonly #renewals: Timer;
+  readonly #keeper: TableKeeper;
   /** The changes of the table, one after the other. */
   #writes: Promise<void> = Promise.resolve();
   #isFailing = false;
@@ -70,12 +72,14 @@ export class Diversion {
       diversion.#renewals.cancel();
       throw error;
     }
+    diversion.#keeper.follow(options.clock, () => diversion.#renewAll());
     diversion.#renewAll();
     return diversion;
   }
 
   private constructor(options: DiversionOptions) {
     this.#options = options;
+    this.#keeper = new TableKeeper({ kernel: options.kernel, tables: [ownDnsTable] });
     this.#renewals = every(ownDnsLimits.diversionMs / 3, options.clock, () => this.#renewAll());
   }
 
@@ -119,8 +123,8 @@ export class Diversion {
     this.#renewals.cancel();
     this.#stopped.abort();
     for (const id of this.#clients.keys()) this.#forget(id);
-    await this.#writes;
-    await this.#options.kernel.nftApply(removal);
+    await Promise.all([this.#keeper.close(), this.#writes]);
+    await this.#keeper.apply([]);
   }
 
   #renewAll(): void {
@@ -145,10 +149,13 @@ export class Diversion {
   }
 
   #write(set: SetName, elements: readonly TimedElement[]): Promise<void> {
+    const attempt = () =>
+      this.#keeper.apply([ownDnsTable]).then(() => this.#keeper.renew(ownDnsTable, set, elements));
     this.#writes = this.#writes.then(async () => {
       if (this.#stopped.signal.aborted || elements.length === 0) return;
       try {
-        await renew(this.#options.kernel, set, elements);
+        // The table may have gone a moment ago, as in a reload of the firewall.
+        await attempt().catch(attempt);
         this.#isFailing = false;
       } catch (error) {
         if (!this.#isFailing) this.#options.onFailure(error);

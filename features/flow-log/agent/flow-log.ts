@@ -13,7 +13,7 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { TenantView } from "../../../base/tenancy/index.ts";
 import { type FabricView, readMessage } from "../../../daemon/agent/index.ts";
 import type { Connection, LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
-import { fixedRefusals, gateway4, probePorts } from "../../../overlay/index.ts";
+import { type DeclaredTable, fixedRefusals, gateway4, probePorts } from "../../../overlay/index.ts";
 import { AddressIndex } from "../../conntrack/address-index.ts";
 import type { RefusedQuery } from "../../egress-names/query-limit.ts";
 import { LocalDecisions } from "../../policy/agent/local-decisions.ts";
@@ -35,6 +35,7 @@ export interface FlowLogOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly traffic: Traffic;
+  readonly tables: readonly DeclaredTable[];
   readonly policies: Pick<NodePolicies, "all" | "facts" | "refusals">;
   readonly view: () => FabricView;
   /** Returns the time from which the flows in a network are those of its present owner. */
@@ -86,6 +87,7 @@ export class FlowLog {
     this.#followers = new Followers({ clock, traffic, recordOf: (connection) => this.#allowed(connection) });
     this.#counts = new RefusalCounts(
       traffic,
+      options.tables,
       (mark) => this.#refusalOf(mark),
       (policy) => options.view().networks.get(policy.slice(0, policy.lastIndexOf("/")))?.createdAtMs,
     );

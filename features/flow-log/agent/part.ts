@@ -41,7 +41,7 @@ export const flowLogPart = agentPart({
     routes: routesPart,
   },
   open(
-    { kernel, clock, teardown },
+    { kernel, tables, clock, teardown },
     { self, registrations, connection, dataplane, names, policies, services, lookups, routes },
   ) {
     const { traffic } = kernel;
@@ -88,6 +88,7 @@ export const flowLogPart = agentPart({
       node: self.name,
       clock,
       traffic,
+      tables,
       policies,
       problem() {
         const found = problem();

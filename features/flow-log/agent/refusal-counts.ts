@@ -4,7 +4,7 @@
  */
 import type { RefusalCount } from "../../../api/index.ts";
 import type { NftCounts, Traffic } from "../../../kernel/index.ts";
-import { refusalCountsSet, refusingTables, unsampledAuditMark } from "../../../overlay/index.ts";
+import { type DeclaredTable, refusalCountsSet, unsampledAuditMark } from "../../../overlay/index.ts";
 import type { Refusal } from "./flow-table.ts";
 
 export interface Counts {
@@ -15,6 +15,7 @@ export interface Counts {
 
 export class RefusalCounts {
   readonly #traffic: Pick<Traffic, "nftCounts">;
+  readonly #tables: readonly DeclaredTable[];
   readonly #refusalOf: (mark: number) => Refusal | undefined;
   readonly #createdAtOf: (policy: string) => number | undefined;
   /** By table: the kernel's counts that the totals contain. */
@@ -24,18 +25,20 @@ export class RefusalCounts {
   /** @param createdAtOf returns when the network of a policy was created. A later network of that name begins at zero. */
   constructor(
     traffic: Pick<Traffic, "nftCounts">,
+    tables: readonly DeclaredTable[],
     refusalOf: (mark: number) => Refusal | undefined,
     createdAtOf: (policy: string) => number | undefined,
   ) {
     this.#createdAtOf = createdAtOf;
     this.#traffic = traffic;
+    this.#tables = tables.filter(({ refuses }) => refuses);
     this.#refusalOf = refusalOf;
   }
 
   /** Returns true if an audited flow has got no sample since the last reading. @throws KERNEL_REFUSED */
   read(): boolean {
     let hasLoss = false;
-    for (const [family, name] of refusingTables) {
+    for (const { family, name } of this.#tables) {
       const table = `${family} ${name}`;
       const current = this.#traffic.nftCounts(family, name, refusalCountsSet);
       if (!current) continue;

@@ -50,7 +50,7 @@ export function readServed(items: ReadonlyMap<string, unknown> = new Map()): Ser
 export interface GatewayOptions {
   readonly clock: Clock;
   readonly port: number;
-  readonly router: Pick<PeerRouter, "expire" | "endpoint" | "repair" | "filter" | "keepOnly" | "remove">;
+  readonly router: Pick<PeerRouter, "endpoint" | "repair" | "filter" | "keepOnly" | "remove">;
   readonly endpoints: PeerEndpoints;
   /** Returns undefined while the node's peers are unknown. */
   readonly served: () => Served | undefined;
@@ -254,8 +254,8 @@ export class PeerGateway {
     if (removed.length > 0)
       await device.change({ peers: removed.map((publicKey) => ({ publicKey, isRemoved: true })) });
     for (const publicKey of removed) this.#onDevice.delete(publicKey);
-    await router.filter(this.#options.reach());
-    await router.expire(active.map((peer) => ({ addresses: addressesOf(peer), atMs: expiryMs(peer.spec) })));
+    const expiries = active.map((peer) => ({ addresses: addressesOf(peer), atMs: expiryMs(peer.spec) }));
+    await router.filter(this.#options.reach(), expiries);
     const link = router.endpoint(active.flatMap(addressesOf));
     await Promise.all(
       added.map((peer) => admit({ ...link, containerId: peer.id, addresses: addressesOf(peer) })),

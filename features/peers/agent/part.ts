@@ -10,10 +10,12 @@ import {
 } from "../../../daemon/agent/index.ts";
 import { wireguardPeersLink } from "../../../overlay/index.ts";
 import { wireguardPeerKeys } from "../../../registry/index.ts";
+import { declared } from "../declared.ts";
 import type { NodePeers } from "./node-peers.ts";
 
 export const peersPart = agentPart({
   name: "peers",
+  declared,
   needs: {
     node: nodePart,
     connection: connectionPart,

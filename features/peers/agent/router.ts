@@ -14,6 +14,7 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type Family, familyOf, type Ip, parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
   applyAll,
@@ -32,10 +33,12 @@ import {
   isHostEnd,
   mainTable,
   routeProtocol as protocol,
+  TableKeeper,
   wireguardPeersLink,
 } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import { peerMtu as mtu } from "../peer-file.ts";
-import { type Expiry, expiryFilter } from "./expiry-filter.ts";
+import type { Expiry } from "./expiry-filter.ts";
 import { removeRouter, routerPath, tunnelPrefix } from "./remove-router.ts";
 import { type Reach, routerFilter } from "./router-filter.ts";
 
@@ -69,9 +72,8 @@ export class PeerRouter {
   /** It differs per node, because `wireguard-go` has one socket directory for all namespaces of a machine. */
   readonly #tunnel: string;
   #inside: Kernel | undefined;
-  #loaded:
-    | { readonly filter: string; readonly expiries?: string; readonly changes: number | undefined }
-    | undefined;
+  #keeper: TableKeeper | undefined;
+  #expiries: readonly Expiry[] = [];
 
   constructor(options: RouterOptions) {
     this.#options = options;
@@ -101,23 +103,10 @@ export class PeerRouter {
     return { device, privateKey, peers };
   }
 
-  /** Loads the filter, unless the namespace has it. Call `repair` first. */
-  async filter(reach: Reach): Promise<void> {
-    const inside = this.#inside;
-    const filter = routerFilter(this.#tunnel, reach);
-    const changes = () => inside?.countForeignNftChanges?.();
-    if (this.#loaded?.filter === filter && this.#loaded.changes === changes()) return;
-    await inside?.nftApply(filter);
-    this.#loaded = { filter, changes: changes() };
-  }
-
-  /** Hands the expiries of the peers to the kernel, unless it has them. Call `filter` first. */
-  async expire(peers: readonly Expiry[]): Promise<void> {
-    const loaded = this.#loaded;
-    const expiries = expiryFilter(peers);
-    if (!loaded || loaded.expiries === expiries) return;
-    await this.#inside?.nftApply(expiries);
-    this.#loaded = { ...loaded, expiries };
+  /** Loads the filter with the expiries of the peers, unless the namespace has it. Call `repair` first. */
+  async filter(reach: Reach, expiries = this.#expiries): Promise<void> {
+    this.#expiries = expiries;
+    await this.#keeper?.apply([routerFilter(this.#tunnel, reach, expiries)]);
   }
 
   /** Removes all other peers from the device, if there is one. It needs nothing else to work. */
@@ -136,9 +125,10 @@ export class PeerRouter {
 
   /** Leaves the namespace working. */
   close(): void {
+    detach("close the filter of peers", this.#keeper?.close());
     this.#inside?.close();
     this.#inside = undefined;
-    this.#loaded = undefined;
+    this.#keeper = undefined;
   }
 
   async #reopen(): Promise<Kernel> {
@@ -152,6 +142,8 @@ export class PeerRouter {
     else {
       this.close();
       this.#inside = opened;
+      this.#keeper = new TableKeeper({ kernel: opened, tables: [declared.tables.router] });
+      this.#keeper.follow(this.#options.clock);
     }
     return this.#inside ?? opened;
   }

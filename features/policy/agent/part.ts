@@ -10,6 +10,7 @@ import {
 } from "../../../daemon/agent/index.ts";
 import { isGroupNetwork, peerGroupsOf } from "../../../policy/index.ts";
 import { containersPart } from "../../docker/part.ts";
+import { declared } from "../declared.ts";
 import { NodePods, type PodSource } from "./node-pods.ts";
 import { type NameSource, NodePolicies } from "./node-policies.ts";
 import { PeerRegistrations } from "./peer-registrations.ts";
@@ -25,6 +26,7 @@ declare module "../../../daemon/agent/index.ts" {
 
 export const policyPart = agentPart({
   name: "policies",
+  declared,
   needs: {
     node: nodePart,
     journal: journalPart,

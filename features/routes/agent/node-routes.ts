@@ -30,6 +30,7 @@ import {
 import { type HostUses, hostNameServers } from "../../../host/index.ts";
 import {
   backendOf,
+  coreTables,
   type DesiredExtension,
   type EndpointSpec,
   type NodeDesired,
@@ -121,7 +122,7 @@ export class NodeRoutes {
     await routes.#hostReader.caughtUp();
     routes.#plan();
     // The mesh would otherwise take the ranges from its peers until the first pass.
-    const table = await sources.kernel.nftTable(nftFamily, "heddle").catch(() => undefined);
+    const table = await sources.kernel.nftTable(nftFamily, coreTables.packets.name).catch(() => undefined);
     if (JSON.stringify(table ?? []).includes(`"${arrivalChain}"`)) routes.#carry(routes.#desired?.routing);
     return routes;
   }

@@ -4,14 +4,7 @@
  * table creates it. Each parser is loaded with its first table.
  */
 import type { Family } from "../../../base/addr/index.ts";
-import {
-  crowdedTableName,
-  endedTableName,
-  fastPathTable,
-  policyTableName,
-  servicesTableName,
-} from "../../../overlay/index.ts";
-import { etcdTableName } from "../../../store/index.ts";
+import { isReservedTable } from "../../../overlay/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
 import type { PacketFilter } from "./packet-filter.ts";
 
@@ -29,16 +22,6 @@ interface Selection {
   readonly hooks: readonly string[];
   readonly iptablesTables: readonly string[];
 }
-
-const own = [
-  "heddle",
-  policyTableName,
-  servicesTableName,
-  endedTableName,
-  crowdedTableName,
-  fastPathTable.name,
-  etcdTableName,
-].map((name) => `inet ${name}`);
 
 export interface ReadFilters {
   readonly filters: readonly PacketFilter[];
@@ -63,7 +46,7 @@ async function readSelected(host: HostView, selection: Selection): Promise<ReadF
   const tables = new Set(
     chains.flatMap((object) => {
       const { chain } = object as { chain?: BaseChain };
-      const isOurs = chain && own.includes(`${chain.family} ${chain.table}`);
+      const isOurs = chain && isReservedTable(chain.family, chain.table);
       const routes = ["ip", "ip6", "inet", "netdev"].includes(chain?.family ?? "");
       const isOnHook = selection.hooks.includes(chain?.hook ?? "");
       const decides = routes && chain?.type === selection.type && isOnHook;

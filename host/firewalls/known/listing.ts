@@ -34,8 +34,6 @@ export interface ListedTable {
 
 export type Objects = Readonly<Record<string, Json>>;
 
-const own =
-  /^(?:inet|bridge) heddle(?:_(?:consul|services|policy|ended|conntrack|fast_path|peers|etcd|own_dns))?$/;
 /**
  * A ruleset with more chains is listed table by table, and such a table chain by chain, because kube-proxy keeps a few filters among
  * thousands of chains for NAT.
@@ -61,7 +59,7 @@ export async function listTables(
         ? { name, hook, priority, dropsByDefault: policy === "drop" }
         : [],
     );
-    if (bases.length === 0 || family === "arp" || own.test(key)) return [];
+    if (bases.length === 0 || family === "arp") return [];
     const isOfTable = (object: Objects) =>
       Object.values(object).some((each) => each["family"] === family && each["table"] === name);
     const objects = async () =>

@@ -2,12 +2,15 @@
  * Reads the host's firewalls, except Heddle's own tables, and returns the rules that the fast path is not known to reproduce.
  * A rule or a table that cannot be listed in full is unknown. listing.ts states the cost.
  */
+import type { TableName } from "../../../overlay/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
 import { listTables } from "./listing.ts";
 import type { UnknownRules } from "./naming.ts";
 import type { Tunnel } from "./walk.ts";
 
 export interface UnknownRulesOptions {
+  /** By their exact names, because the rules of an operator's table with a similar name must not be skipped. */
+  readonly ownTables: readonly TableName[];
   /** Undefined on a node without VXLAN. */
   readonly tunnelPort: number | undefined;
   /** Names of rules to leave out. */
@@ -21,7 +24,9 @@ export async function readUnknownRules(host: HostView, options: UnknownRulesOpti
   const legacy = (["ip", "ip6"] as const).flatMap((family) =>
     (host.read(`/proc/net/${family}_tables_names`)?.match(/\S+/g) ?? []).map((name) => ({ family, name })),
   );
-  const tables = await listTables(host, tunnel);
+  const tables = (await listTables(host, tunnel))?.filter(
+    ({ family, name }) => !options.ownTables.some((own) => own.family === family && own.name === name),
+  );
   const judges = () => import("./judge-tables.ts");
   const parts = await Promise.all([
     ...(tables ?? []).map(async (table) => (await judges()).judgeTable(host, table, tunnel)),

@@ -6,11 +6,12 @@
  *   section 6). It applies to etcd and to all its clients on this host.
  */
 import { familyOf, type Ip } from "../../../../base/addr/index.ts";
-import { detach, forEachEvent } from "../../../../base/defects/index.ts";
+import { systemClock } from "../../../../base/clock/index.ts";
+import { detach } from "../../../../base/defects/index.ts";
 import { type Kernel, missingCapabilities, openKernel } from "../../../../kernel/index.ts";
-import { etcdPorts, etcdTableName as name } from "../../../../store/index.ts";
+import { baseChain, coreTables, removeTables, type Table, TableKeeper } from "../../../../overlay/index.ts";
+import { etcdPorts } from "../../../../store/index.ts";
 
-const removal = `add table inet ${name}\ndelete table inet ${name}\n`;
 const ports = `tcp dport { ${Object.values(etcdPorts).join(", ")} }`;
 
 export interface PortRules {
@@ -26,11 +27,9 @@ export function mayChangeRules(): boolean {
   return missingCapabilities().length === 0;
 }
 
-/** Returns an empty text if no table is needed. */
-export function scriptOf({ admitted, shortcuts, own }: PortRules): string {
+/** Returns no table if none is needed. */
+export function portTables({ admitted, shortcuts, own }: PortRules): readonly Table[] {
   const ip = (address: Ip) => (familyOf(address) === 4 ? "ip" : "ip6");
-  const chain = (title: string, hook: string, rules: readonly string[]) =>
-    rules.length === 0 ? [] : [`chain ${title} {`, `type ${hook};`, ...rules, "}"];
   const accepted = [...new Set(admitted)]
     .toSorted()
     .map((from) => `${ports} ${ip(from)} saddr ${from} accept`);
@@ -38,63 +37,46 @@ export function scriptOf({ admitted, shortcuts, own }: PortRules): string {
   const pairs = (Object.entries(shortcuts) as [Ip, Ip][]).filter(([from, to]) =>
     [from, to].every((each) => ip(each) === ip(own)),
   );
-  const chains = [
-    ...chain("servers", "filter hook input priority -1", admitted ? filter : []),
-    ...chain(
-      "shortcuts",
-      "nat hook output priority -101",
+  const parts = [
+    baseChain({ name: "servers", hook: "input", priority: -1 }, admitted ? filter : []),
+    baseChain(
+      { name: "shortcuts", type: "nat", hook: "output", priority: -101 },
       pairs.map(([from, to]) => `${ip(own)} daddr ${from} ${ports} dnat ${ip(own)} to ${to}`),
     ),
     // The kernel has chosen the source for the public address, which may be on another link.
-    ...chain(
-      "sources",
-      "nat hook postrouting priority 99",
+    baseChain(
+      { name: "sources", type: "nat", hook: "postrouting", priority: 99 },
       pairs.map(([, to]) => `${ip(own)} daddr ${to} ${ports} ct status dnat snat ${ip(own)} to ${own}`),
     ),
-  ];
-  return chains.length === 0 ? "" : `table inet ${name} {\n${chains.join("\n")}\n}\n`;
+  ].filter(({ rules }) => rules.length > 0);
+  return parts.length === 0 ? [] : [{ ...coreTables.etcd, parts }];
 }
 
 export class PortTable {
-  readonly #ending = new AbortController();
-  #kernel: Kernel | undefined;
-  /** Undefined after another program has changed the table. */
-  #applied: string | undefined = "";
-  #queue: Promise<unknown> = Promise.resolve();
+  #opened: { readonly kernel: Kernel; readonly keeper: TableKeeper } | undefined;
+  #isClosed = false;
 
-  /** Does nothing without the privileges, or without a change. @throws errors of `Kernel.nftApply` */
-  apply(rules: PortRules): Promise<void> {
-    const done = this.#queue.then(() => this.#apply(scriptOf(rules)));
-    this.#queue = done.catch(() => undefined);
-    return done;
+  /** Does nothing without the privileges, or before the first rule. @throws errors of `TableKeeper.apply` */
+  async apply(rules: PortRules): Promise<void> {
+    const tables = portTables(rules);
+    if (this.#isClosed || (!this.#opened && tables.length === 0) || !mayChangeRules()) return;
+    if (!this.#opened) {
+      const kernel = openKernel();
+      this.#opened = { kernel, keeper: new TableKeeper({ kernel, tables: [coreTables.etcd] }) };
+      // The repair waits for the member's next call, because `removePortTable` counts as another program.
+      this.#opened.keeper.follow(systemClock, () => undefined);
+    }
+    await this.#opened.keeper.apply(tables);
   }
 
   /** Leaves the table in the kernel. */
   close(): void {
-    this.#ending.abort();
+    this.#isClosed = true;
+    const { kernel, keeper } = this.#opened ?? {};
     detach(
       "keep the packet filter of etcd's ports",
-      this.#queue.then(() => this.#kernel?.close()),
+      keeper?.close().then(() => kernel?.close()),
     );
-  }
-
-  async #apply(script: string): Promise<void> {
-    if (script === this.#applied || this.#ending.signal.aborted || !mayChangeRules()) return;
-    this.#kernel ??= this.#watched(openKernel());
-    await this.#kernel.nftApply(removal + script);
-    this.#applied = script;
-  }
-
-  /** A reload of the host's firewall may flush all tables. */
-  #watched(kernel: Kernel): Kernel {
-    forEachEvent(
-      "watch the rules of etcd's ports",
-      kernel.events([`nft inet ${name}`], this.#ending.signal),
-      () => {
-        this.#applied = undefined;
-      },
-    );
-    return kernel;
   }
 }
 
@@ -103,9 +85,7 @@ export async function removePortTable(isDryRun = false): Promise<readonly string
   if (!mayChangeRules()) return [];
   const kernel = openKernel();
   try {
-    if (!(await kernel.nftTable("inet", name))) return [];
-    if (!isDryRun) await kernel.nftApply(removal);
-    return [`nft delete table inet ${name}`];
+    return await removeTables(kernel, [coreTables.etcd], isDryRun);
   } finally {
     kernel.close();
   }

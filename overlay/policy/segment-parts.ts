@@ -18,18 +18,9 @@ import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { refusalChainsText, refuseText } from "../nft/refusals.ts";
 import { tunnelLinks } from "../nft/syntax.ts";
+import { baseChain, families, namedSet, oneGroup, type Part, quoted } from "../tables/index.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
-import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
-import {
-  baseChain,
-  difference,
-  elementChanges,
-  families,
-  frameTable,
-  packetTable,
-  quoted,
-  type Script,
-} from "./script.ts";
+import { type Direction, directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
 
 /** Around the hooks of br_netfilter, after the chain `ingress`, and before all other source NAT. */
 const priorities = { beforeIp: -200, afterIp: 200, untag: 2, keepSource: 98 } as const;
@@ -46,65 +37,70 @@ const isDiscovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neig
 
 /** A set or map, with the elements that a port has in it. */
 interface PortSet {
-  readonly table: string;
+  readonly table: "packets" | "frames";
   readonly name: string;
   readonly type: string;
-  readonly of: (port: SegmentPort) => readonly string[];
+  readonly of: (port: SegmentPort) => readonly (string | readonly [key: string, value: string])[];
 }
 
 const portSets: readonly PortSet[] = [
   {
-    table: frameTable,
+    table: "frames",
     name: "ports",
     type: "ifname",
     of: ({ name, isGuarded }) => (isGuarded ? [quoted(name)] : []),
   },
   {
-    table: frameTable,
+    table: "frames",
     name: "senders",
     type: "ifname",
     of: ({ name, egress }) => (isRestricting(egress) ? [quoted(name)] : []),
   },
   {
-    table: frameTable,
+    table: "frames",
     name: "restricted_receivers",
     type: "ifname",
     of: ({ name, ingress }) => (isRestricting(ingress) ? [quoted(name)] : []),
   },
   {
-    table: frameTable,
+    table: "frames",
     name: "receivers",
     type: "ifname : classid",
     of: (port) =>
       tagsOf(port)
         .slice(0, 1)
-        .map((tag) => `${quoted(port.name)} : ${tag}`),
+        .map((tag) => [quoted(port.name), tag] as const),
   },
   {
-    table: packetTable,
+    table: "packets",
     name: "receivers",
     type: "classid : verdict",
-    of: (port) => tagsOf(port).map((tag) => `${tag} : jump ${port.ingress}`),
+    of: (port) => tagsOf(port).map((tag) => [tag, `jump ${port.ingress}`] as const),
   },
   ...families.flatMap(({ family, type }): PortSet[] => {
     const ipsOf = ({ ips, isGuarded }: SegmentPort) =>
       ips.filter((ip) => isGuarded && familyOf(ip) === family);
     return [
       {
-        table: frameTable,
+        table: "frames",
         name: `sources${family}`,
         type: `ifname . ${type}`,
         of: (port) => ipsOf(port).map((ip) => `${quoted(port.name)} . ${ip}`),
       },
-      ...[frameTable, packetTable].map((table) => ({ table, name: `addresses${family}`, type, of: ipsOf })),
+      ...(["frames", "packets"] as const).map((table) => ({
+        table,
+        name: `addresses${family}`,
+        type,
+        of: ipsOf,
+      })),
       {
-        table: packetTable,
+        table: "packets",
         name: `hairpin${family}`,
         type: `${type} . ${type}`,
         of: (port) => ipsOf(port).map((ip) => `${ip} . ${ip}`),
       },
       ...directions.map((direction) => ({
-        table: packetTable,
+        table: "packets" as const,
         name: `${direction}_restricted${family}`,
         type,
         of: (port: SegmentPort) => (isRestricting(port[direction]) ? ipsOf(port) : []),
@@ -119,31 +115,35 @@ function tagsOf({ number, ingress }: SegmentPort): readonly string[] {
   return isAuditChain(ingress) ? [auditTagOf(number), tagOf(number)] : [tagOf(number)];
 }
 
-/** Creates the bridge table, and extends a new `inet` table. All sets are empty. */
-export function segmentFrame({ pools }: SegmentTable): Script {
-  const sets = portSets.map(
-    ({ table, name, type }) => `add ${type.includes(":") ? "map" : "set"} ${table} ${name} { type ${type}; }`,
+/** Returns the parts of the bridge table, and the further parts of the `inet` table. */
+export function segmentParts({
+  pools,
+  ports,
+}: SegmentTable): Readonly<Record<PortSet["table"], readonly Part[]>> {
+  const setsOf = (wanted: PortSet["table"]) =>
+    portSets
+      .filter(({ table }) => table === wanted)
+      .map(({ name, type, of }) => namedSet(name, type, oneGroup(ports.flatMap(of))));
+  return {
+    frames: [...refusalChainsText, ...setsOf("frames"), ...frameChains()],
+    packets: [...setsOf("packets"), ...packetChains(pools)],
+  };
+}
+
+/** Returns the rules that go around those of a direction's base chain. */
+export function segmentRules(direction: Direction): Readonly<Record<"first" | "last", readonly string[]>> {
+  const isIngress = direction === "ingress";
+  const byTag = ["meta priority vmap @receivers", `${isTagged} meta priority != ${tagOf(0)} ${unchecked}`];
+  const byAddress = families.map(
+    ({ family, ip }) =>
+      `${ip} ${isIngress ? "daddr" : "saddr"} @${direction}_restricted${family} ${unchecked}`,
   );
-  return [
-    `add table ${frameTable}`,
-    ...refusalChainsText(frameTable),
-    ...sets,
-    ...frameChains(),
-    ...packetChains(pools),
-  ];
+  return { first: [`${isDiscovery} accept`], last: [...(isIngress ? byTag : []), ...byAddress] };
 }
 
-export function portChanges(before: readonly SegmentPort[] = [], after: readonly SegmentPort[] = []): Script {
-  return portSets.flatMap(({ table, name, of }) => {
-    const current = new Set(before.flatMap(of));
-    const desired = new Set(after.flatMap(of));
-    return elementChanges(table, name, difference(current, desired), difference(desired, current));
-  });
-}
-
-function frameChains(): Script {
+function frameChains(): readonly Part[] {
   return [
-    ...baseChain(frameTable, { name: "antispoof", hook: "prerouting", priority: priorities.beforeIp }, [
+    baseChain({ name: "antispoof", hook: "prerouting", priority: priorities.beforeIp }, [
       ...returned(`${segmentLinks.tunnel}*`),
       "iifname != @ports accept",
       `${isVlan} ${refuseText("source:forged")}`,
@@ -153,7 +153,7 @@ function frameChains(): Script {
       `${isLinkLocal} accept`,
       `ether type { ip, ip6, arp } ${refuseText("source:forged")}`,
     ]),
-    ...baseChain(frameTable, { name: "add_tag", hook: "forward", priority: priorities.beforeIp }, [
+    baseChain({ name: "add_tag", hook: "forward", priority: priorities.beforeIp }, [
       "ether type arp accept",
       `${isDiscovery} accept`,
       // The chain `egress` finds an endpoint by its source address.
@@ -163,31 +163,22 @@ function frameChains(): Script {
       "meta priority set oifname map @receivers",
       `meta priority & ffff:0 == ${auditTagOf(0)} iifname @senders meta priority set meta priority ^ 1:0`,
     ]),
-    ...baseChain(frameTable, { name: "unchecked", hook: "forward", priority: priorities.afterIp }, [
+    baseChain({ name: "unchecked", hook: "forward", priority: priorities.afterIp }, [
       `${isTagged} ${unchecked}`,
     ]),
   ];
 }
 
-function packetChains(pools: readonly Cidr[]): Script {
+function packetChains(pools: readonly Cidr[]): readonly Part[] {
   return [
-    ...directions.map((name) => `insert rule ${packetTable} ${name} ${isDiscovery} accept`),
-    `add rule ${packetTable} ingress meta priority vmap @receivers`,
-    `add rule ${packetTable} ingress ${isTagged} meta priority != ${tagOf(0)} ${unchecked}`,
-    ...families.flatMap(({ family, ip }) => [
-      `add rule ${packetTable} egress ${ip} saddr @egress_restricted${family} ${unchecked}`,
-      `add rule ${packetTable} ingress ${ip} daddr @ingress_restricted${family} ${unchecked}`,
-    ]),
-    ...baseChain(
-      packetTable,
+    baseChain(
       { name: "antispoof", hook: "prerouting", priority: priorities.beforeIp },
       returned(tunnelLinks),
     ),
-    ...baseChain(packetTable, { name: "untag", hook: "forward", priority: priorities.untag }, [
+    baseChain({ name: "untag", hook: "forward", priority: priorities.untag }, [
       `${isTagged} meta priority set none`,
     ]),
-    ...baseChain(
-      packetTable,
+    baseChain(
       { name: "keep_source", type: "nat", hook: "postrouting", priority: priorities.keepSource },
       pools.map(keepSource),
     ),
@@ -195,7 +186,7 @@ function packetChains(pools: readonly Cidr[]): Script {
 }
 
 /** The row `returned` of nft/source-table.ts, for the ports' addresses. With a policy, no other node can have them. */
-function returned(tunnels: string): Script {
+function returned(tunnels: string): readonly string[] {
   return families.map(
     ({ family, ip }) =>
       `iifname "${tunnels}" ${ip} saddr @addresses${family} ${refuseText("source:returned")} comment "returned"`,

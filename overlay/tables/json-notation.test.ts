@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
+import { canonicalTable } from "../../test/fixtures/nft-objects.ts";
 import { dualStackNetwork } from "../../test/fixtures/overlay-nodes.ts";
-import { canonicalTable } from "./canonical.ts";
-import { nodeTable } from "./ruleset.ts";
+import { nodeTable } from "../nft/ruleset.ts";
 
 const desired = nodeTable({
   self: { underlay: [], vxlanPort: 4789 },
@@ -19,9 +19,10 @@ function listed(flags: (flags: readonly unknown[]) => unknown): unknown[] {
   );
 }
 
-describe("canonicalTable", () => {
+describe("jsonNotation", () => {
   test("treats a rule listed by nft 1.1.5 as equal to the same rule listed by nft 1.0.6", () => {
     const rule = (flags: unknown, handle: number) => [
+      { chain: { family: "inet", table: "heddle", name: "source_nat" } },
       {
         rule: {
           family: "inet",

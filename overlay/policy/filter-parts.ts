@@ -54,24 +54,24 @@ function setsOf(
   learned: readonly string[],
   { family, type }: (typeof families)[number],
 ): readonly NamedSet[] {
-  const verdictMap = (name: string, verdicts: ReadonlyMap<Ip, string>) => {
-    const own = verdicts.entries().filter(([ip]) => familyOf(ip) === family);
-    const elements = own.map(([ip, chain]) => [ip, chain === open ? "accept" : `jump ${chain}`] as const);
-    return namedSet(`${name}${family}`, `${type} : verdict`, oneGroup(elements));
-  };
   // A restricted endpoint still reaches itself, by its published port. nft cannot compare two fields of a packet.
-  const self = directions
-    .values()
-    .flatMap((direction) => table[direction].verdicts)
-    .filter(([ip, chain]) => chain !== open && familyOf(ip) === family)
-    .map(([ip]) => `${ip} . ${ip}`);
+  const self = new Map<string, string>();
+  const verdictMap = (name: string, verdicts: ReadonlyMap<Ip, string>) => {
+    const elements = new Map<string, string>();
+    for (const [ip, chain] of verdicts) {
+      if (familyOf(ip) !== family) continue;
+      elements.set(ip, chain === open ? "accept" : `jump ${chain}`);
+      if (chain !== open && name !== resolvers) self.set(`${ip} . ${ip}`, "");
+    }
+    return namedSet(`${name}${family}`, `${type} : verdict`, new Map([["", elements]]));
+  };
   const names = oneGroup(learned.filter((element) => isOfFamily(element, family)));
   return [
     namedSet(`peers${family}`, `${type} . mark`, memberGroups(table.peers, family), "first"),
     namedSet(`ports${family}`, `${type} . inet_service . mark`, memberGroups(table.ports, family), "first"),
     namedSet(`names${family}`, `${type} . ${type} . mark; flags timeout`, names, "first"),
     verdictMap(resolvers, table.resolvers),
-    namedSet(`self${family}`, `${type} . ${type}`, oneGroup(self)),
+    namedSet(`self${family}`, `${type} . ${type}`, new Map([["", self]])),
     ...directions.flatMap((direction) => {
       const { verdicts, guarded } = table[direction];
       const pools = oneGroup(guarded.values().filter((pool) => cidrFamily(pool) === family));
@@ -84,18 +84,20 @@ function setsOf(
 }
 
 /** By the members of a selection, which are the same object until they change (selections.ts). */
-const knownGroups = { 4: new WeakMap<object, Elements>(), 6: new WeakMap<object, Elements>() };
+const knownGroups = {
+  4: new WeakMap<object, Map<string, string>>(),
+  6: new WeakMap<object, Map<string, string>>(),
+};
 
 function memberGroups(selections: Members, family: Family): ReadonlyMap<number, Elements> {
   const groups = new Map<number, Elements>();
   for (const [number, members] of selections) {
-    const elements = () =>
-      members
-        .values()
-        .filter((member) => isOfFamily(member, family))
-        .map((member) => [`${member} . ${number}`, ""] as const);
-    const group = knownGroups[family].get(members) ?? new Map(elements());
-    knownGroups[family].set(members, group);
+    let group = knownGroups[family].get(members);
+    if (!group) {
+      group = new Map();
+      for (const member of members) if (isOfFamily(member, family)) group.set(`${member} . ${number}`, "");
+      knownGroups[family].set(members, group);
+    }
     groups.set(number, group);
   }
   return groups;

@@ -303,10 +303,11 @@ describe("Reconciler", () => {
     const somebody = await kernel.inside("/proc/1/ns/net");
     await somebody.nftApply([{ add: { table: { family: "ip", name: "heddle" } } }]);
     await clock.advance(1000);
-    expect(counts()).toEqual([0, 1]);
+    // The sets of the network go in a second transaction.
+    expect(counts()).toEqual([0, 2]);
     await somebody.nftApply([{ add: { chain: { family: "inet", table: "heddle", name: "x" } } }]);
     await clock.advance(1000);
-    expect(counts()).toEqual([1, 2]);
+    expect(counts()).toEqual([1, 3]);
     await reconciler.stop();
   });
 

@@ -182,7 +182,9 @@ function refill(table: TableName, set: NamedSet): Transaction {
 }
 
 function elementsOf({ groups }: NamedSet): readonly Element[] {
-  return [...(groups?.values() ?? [])].flatMap((group) => [...group]);
+  const elements: Element[] = [];
+  for (const group of groups?.values() ?? []) for (const element of group) elements.push(element);
+  return elements;
 }
 
 function ofElements(

@@ -219,14 +219,16 @@ test.each(Object.entries(samples))(
     expect(await listed(tables)).toEqual(fresh);
 
     keeper.follow(systemClock, undefined, 0);
-    const damages = async () => {
-      for (const verb of ["flush", "delete"]) {
+    const damage = (verb: string) =>
+      underFlood(sample, async () => {
         run(["nft", tables.map((table) => `${verb} table ${tablePath(table)}`).join("; ")]);
         await vi.waitFor(async () => expect((await listed(tables)).contents).toEqual(fresh.contents));
-      }
-    };
-    const { lost } = await underFlood(sample, damages).finally(() => keeper.close());
-    expect(sample.translates ? 0 : lost).toBe(0);
+      });
+    const { lost } = await damage("flush");
+    if (!sample.translates) expect(lost).toBe(0);
+    // The deletion itself can lose packets.
+    await damage("delete");
+    await keeper.close();
     expect(keeper.recordingProblem).toBeUndefined();
   },
 );

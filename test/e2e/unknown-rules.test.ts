@@ -1,6 +1,7 @@
 /** The allow-lists of host/firewalls/known, on rules as the real nft and iptables print them. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { type HostView, readUnknownRules } from "../../host/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { dropOf, type HostView, readFilters, readUnknownRules } from "../../host/index.ts";
 import { ownTables } from "../fixtures/nft-tables.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
@@ -152,6 +153,20 @@ describe("iptables", () => {
     expect((await unknownRulesOn(host)).rules).toMatchObject([
       { what: expect.stringContaining(`the match ${match} in`), name: expect.any(String) },
     ]);
+  });
+
+  test("the doctor also sees a match and a base chain that iptables-save omits", async () => {
+    const ends = { from: parseIp("192.0.2.1"), to: parseIp("192.0.2.2"), inLink: "eth0" };
+    const drops = async (port: number) =>
+      (await readFilters(viewOf(host))).filters.flatMap(
+        (filter) => dropOf(filter, { ...ends, hook: "forward", protocol: "tcp", port }) ?? [],
+      );
+    iptables(`FORWARD ${established} -j ACCEPT`);
+    nft("add rule ip filter FORWARD tcp dport { 1, 2 } drop");
+    nft(
+      "add chain ip filter mine { type filter hook forward priority 5; }; add rule ip filter mine tcp dport 3 drop",
+    );
+    expect([await drops(2), await drops(3), await drops(4)]).toEqual([["FORWARD"], ["mine"], []]);
   });
 
   test("a native rule that iptables refuses hides only the options in its own chain, and those rules have no name", async () => {

@@ -46,7 +46,13 @@ async function problems(outputs: Readonly<Record<string, string>>, uses: HostUse
 
 function baseChains(family: string, table: string): object[] {
   return ["prerouting", "postrouting"].map((hook) => ({
-    chain: { family, table, name: hook, type: "nat", hook },
+    chain: {
+      family,
+      table,
+      name: table === "nat" && family === "ip" ? hook.toUpperCase() : hook,
+      type: "nat",
+      hook,
+    },
   }));
 }
 
@@ -65,7 +71,7 @@ function nft(table: string, ...rules: readonly (readonly object[])[]) {
   const listed = rules.map((expr, at) => ({ rule: { chain: "postrouting", handle: 7 + at, expr } }));
   return {
     "nft -j list chains": JSON.stringify({ nftables: chains }),
-    [`nft -j list table inet ${table}`]: JSON.stringify({ nftables: [...chains, ...listed] }),
+    [`nft -j -t list table inet ${table}`]: JSON.stringify({ nftables: [...chains, ...listed] }),
   };
 }
 

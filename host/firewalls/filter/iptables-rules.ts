@@ -1,51 +1,43 @@
-/** Parses a table as printed by iptables-save(8), in both variants. */
+/** A table of iptables in the terms of packet-filter.ts. Pure. */
 import { cidrFromIp, type Family, parseIpWithPrefix } from "../../../base/addr/index.ts";
 import { outsideMark } from "../../../overlay/index.ts";
-import type {
-  Condition,
-  FilterChain,
-  FilterRule,
-  Match,
-  PacketFilter,
-  PortRange,
-  Verdict,
-} from "./packet-filter.ts";
+import { arePaired, type NftChain, type NftRule } from "../parser/nft-chains.ts";
+import { extensionsOf, rangeOf, savedTable, wordsOf } from "../parser/saved-rules.ts";
+import { nftRuleOf } from "./nft-rules.ts";
+import type { Condition, FilterChain, FilterRule, Match, PacketFilter, Verdict } from "./packet-filter.ts";
 
+/** @param native the same table as nft lists it, for the matches that iptables-save has omitted */
 export function readIptables(
   text: string,
   family: Family,
   by: "iptables" | "iptables-legacy",
   tableName = "filter",
+  native?: ReadonlyMap<string, NftChain>,
 ): PacketFilter | undefined {
-  const [, table] = text.split(new RegExp(`^\\*${tableName}$`, "m"));
-  if (table === undefined) return undefined;
-  const lines = (table.split(/^COMMIT$/m)[0] ?? "").split("\n");
-  const rules = new Map<string, FilterRule[]>();
+  const table = savedTable(text, tableName);
+  if (!table) return undefined;
   const chains = new Map<string, FilterChain>();
-  for (const line of lines) {
-    const [, name = "", policy = ""] = /^:(\S+) (\S+)/.exec(line) ?? [];
-    if (name === "") continue;
-    const ofChain: FilterRule[] = [];
-    rules.set(name, ofChain);
-    const isBase = policy !== "-";
+  for (const [name, texts] of table.chains) {
+    const listed = native?.get(name)?.rules ?? [];
+    const paired = arePaired(listed, texts) ? listed : [];
+    const base = table.bases.find((each) => each.name === name);
     chains.set(name, {
-      rules: ofChain,
-      ...(isBase && { hook: name.toLowerCase(), policy: policy === "DROP" ? "drop" : "accept" }),
+      rules: texts.map((rule, index) => withOmitted(ruleOf(name, rule, index + 1), paired[index])),
+      ...(base && { hook: base.hook, policy: base.dropsByDefault ? "drop" : "accept" }),
     });
-  }
-  for (const line of lines) {
-    const [command, chain = "", ...words] = wordsOf(line);
-    if (command !== "-A") continue;
-    const untracks = / -j (NOTRACK|CT .*--notrack)/.test(line) && { untracks: [chain, ...words] };
-    const ofChain = rules.get(chain);
-    ofChain?.push({ ...ruleOf(words, ofChain.length + 1), ...untracks });
   }
   return { by, table: `${family === 4 ? "ip" : "ip6"} ${tableName}`, family, chains };
 }
 
-/** Splits a shell line into words; quoted words may contain spaces. */
-export function wordsOf(line: string): string[] {
-  return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? "");
+/** iptables-save prints a rule without a match against a list of ports, addresses or links, which it cannot express. */
+function withOmitted(rule: FilterRule, native: NftRule | undefined): FilterRule {
+  const subject = ({ condition }: Match) =>
+    `${condition.kind} ${"direction" in condition && condition.direction}`;
+  const isOmitted = (match: Match) =>
+    ["port", "sourcePort", "address", "link"].includes(match.condition.kind) &&
+    !rule.matches.some((each) => subject(each) === subject(match));
+  const omitted = native ? nftRuleOf(native).matches.filter(isOmitted) : [];
+  return { ...rule, matches: [...rule.matches, ...omitted] };
 }
 
 const targets: Readonly<Record<string, Verdict["kind"] & ("accept" | "drop" | "return" | "none")>> = {
@@ -71,35 +63,27 @@ const nonTerminating = new Set([
 
 const translating = new Set(["MASQUERADE", "SNAT", "DNAT", "REDIRECT", "NETMAP"]);
 
-function ruleOf(words: readonly string[], position: number): FilterRule {
-  const matches: Match[] = [];
-  let verdict: Verdict = { kind: "none" };
-  let isNegated = false;
-  for (let at = 0; at < words.length; at++) {
-    const word = words[at] ?? "";
-    if (word === "!") {
-      isNegated = true;
-      continue;
-    }
-    const value = words[at + 1] ?? "";
-    if (word === "-j" || word === "-g") {
-      verdict = translating.has(value)
-        ? { kind: "translate", action: value }
-        : verdictOf(value, word === "-g");
-      // A program behind the queue judges the packet.
-      if (value === "NFQUEUE") matches.push({ condition: { kind: "unknown" }, isNegated: false });
-      // All further words are options of the target.
-      break;
-    }
-    const condition = conditionOf(word, value);
-    if (condition) matches.push({ condition, isNegated });
-    isNegated = false;
-    while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
-  }
-  return { position, words, matches, verdict };
+function ruleOf(chain: string, text: string, position: number): FilterRule {
+  const extensions = extensionsOf(text);
+  const target = extensions.find(({ flag }) => flag !== "-m");
+  const doubt = (condition: Condition): Match[] => [{ condition, isNegated: false }];
+  const matches = extensions.flatMap(({ flag, name, options }): Match[] => {
+    // A program behind the queue judges the packet.
+    if (flag !== "-m") return name === "NFQUEUE" ? doubt({ kind: "unknown" }) : [];
+    if (name === "rpfilter") return doubt({ kind: "unknown", isReversePath: true });
+    return options.flatMap(({ name: option, values: [value = ""], isNegated }) => {
+      const condition = conditionOf(option, value);
+      return condition ? { condition, isNegated } : [];
+    });
+  });
+  const words = wordsOf(text);
+  const untracks = target?.name === "NOTRACK" || target?.options.some(({ name }) => name === "--notrack");
+  const verdict: Verdict = target ? verdictOf(target.name, target.flag === "-g") : { kind: "none" };
+  return { position, words, matches, verdict, ...(untracks && { untracks: [chain, ...words] }) };
 }
 
 function verdictOf(target: string, isGoto: boolean): Verdict {
+  if (translating.has(target)) return { kind: "translate", action: target };
   const kind = targets[target] ?? (nonTerminating.has(target) ? "none" : undefined);
   return kind ? { kind } : { kind: isGoto ? "goto" : "jump", chain: target };
 }
@@ -107,8 +91,6 @@ function verdictOf(target: string, isGoto: boolean): Verdict {
 /** Returns undefined for options without a condition of their own. */
 function conditionOf(option: string, value: string): Condition | undefined {
   switch (option) {
-    case "-m":
-      return value === "rpfilter" ? { kind: "unknown", isReversePath: true } : undefined;
     case "--comment":
       return undefined;
     case "--match-set":
@@ -145,9 +127,4 @@ function addressOf(direction: "from" | "to", text: string): Condition {
   if (!/^[0-9a-f.:]+\/\d+$/i.test(text)) return { kind: "unknown" };
   const { ip, prefix } = parseIpWithPrefix(text);
   return { kind: "address", direction, blocks: [cidrFromIp(ip, prefix)] };
-}
-
-export function rangeOf(text: string): PortRange {
-  const [first = "", last = first] = text.split(":");
-  return [Number(first), Number(last)];
 }

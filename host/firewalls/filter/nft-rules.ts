@@ -1,49 +1,34 @@
-/** Parses a table as printed by `nft -j list table` (libnftables-json(5)). */
+/** A table of nftables in the terms of packet-filter.ts. Pure. */
 import { cidrFromIp, type Family, familyBits, familyOf, isIp, parseIp } from "../../../base/addr/index.ts";
 import { acceptChain } from "../../../overlay/index.ts";
-import type {
-  Condition,
-  FilterChain,
-  FilterRule,
-  Match,
-  PacketFilter,
-  PortRange,
-  Verdict,
-} from "./packet-filter.ts";
-
-type Json = Readonly<Record<string, unknown>>;
+import type { Json, ListedChain, Objects } from "../parser/listing.ts";
+import { chainsIn, type NftRule } from "../parser/nft-chains.ts";
+import type { PortRange } from "../parser/saved-rules.ts";
+import type { Condition, FilterChain, FilterRule, Match, PacketFilter, Verdict } from "./packet-filter.ts";
 
 const families: Readonly<Record<string, Family>> = { ip: 4, ip6: 6 };
 
-/** @param type of the base chains that packets enter; the others are ignored */
+/** @param isEntered chooses the base chains that packets enter; the others are ignored */
 export function readNft(
   family: string,
   table: string,
   objects: readonly unknown[],
-  type: "filter" | "nat" = "filter",
+  isEntered = (chain: ListedChain) => chain.type === "filter",
 ): PacketFilter {
-  const rules = new Map<string, FilterRule[]>();
   const chains = new Map<string, FilterChain>();
-  for (const object of objects) {
-    const { chain } = object as {
-      chain?: { name: string; type?: string; hook?: string; prio?: number; policy?: string };
-    };
-    if (!chain) continue;
-    const ofChain: FilterRule[] = [];
-    rules.set(chain.name, ofChain);
-    const isBase = chain.type === type && chain.hook !== undefined;
-    chains.set(chain.name, {
-      rules: ofChain,
-      ...(isBase && { hook: chain.hook, policy: chain.policy === "drop" ? "drop" : "accept" }),
-      ...(chain.prio !== undefined && { priority: chain.prio }),
+  for (const [name, chain] of chainsIn(objects as readonly Objects[])) {
+    const { hook, policy, prio } = chain;
+    const rules = chain.rules.map((rule) => ({
+      ...nftRuleOf(rule),
+      ...(rule.statements.some((each) => "notrack" in each) && {
+        untracks: [name, "handle", `${rule.handle}`],
+      }),
+    }));
+    chains.set(name, {
+      rules,
+      ...(hook !== undefined && isEntered(chain) && { hook, policy: policy === "drop" ? "drop" : "accept" }),
+      ...(prio !== undefined && { priority: prio }),
     });
-  }
-  for (const object of objects) {
-    const { rule } = object as { rule?: { chain: string; handle?: number; expr?: readonly Json[] } };
-    if (!rule) continue;
-    const { chain, handle, expr = [] } = rule;
-    const untracks = expr.some((each) => "notrack" in each) && { untracks: [chain, "handle", `${handle}`] };
-    rules.get(chain)?.push({ ...ruleOf(expr, handle ?? 0), ...untracks });
   }
   const only = families[family];
   return { by: "nft", table: `${family} ${table}`, ...(only && { family: only }), chains };
@@ -53,7 +38,7 @@ export function readNft(
 const neutral = ["counter", "log", "mangle", "comment", "notrack", "ct helper"];
 const translating = ["masquerade", "snat", "dnat", "redirect"];
 
-function ruleOf(statements: readonly Json[], position: number): FilterRule {
+export function nftRuleOf({ statements, handle: position }: NftRule): FilterRule {
   const matches: Match[] = [];
   let verdict: Verdict = { kind: "none" };
   for (const statement of statements) {

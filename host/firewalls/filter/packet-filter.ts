@@ -8,6 +8,7 @@
  * has the benefit of the doubt instead.
  */
 import { type Cidr, cidrContains, type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
+import type { PortRange } from "../parser/saved-rules.ts";
 
 /** By default, the first packet of a connection. */
 export interface Packet {
@@ -50,8 +51,6 @@ export type Condition =
   | { readonly kind: "local" }
   /** `isReversePath`: it asks whether the source is routed to the link on which the packet arrived. `isAddressSet`: it looks the source up in a named set. */
   | { readonly kind: "unknown"; readonly isReversePath?: true; readonly isAddressSet?: true };
-
-export type PortRange = readonly [first: number, last: number];
 
 export interface Match {
   readonly condition: Condition;

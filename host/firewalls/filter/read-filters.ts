@@ -1,20 +1,19 @@
 /**
- * Reads all loaded firewalls, except Heddle's own. Tables of iptables are read with
- * iptables-save, because nft cannot show their extensions. Only existing tables are read, because listing a legacy
- * table creates it. Each parser is loaded with its first table.
+ * Reads all loaded firewalls, except Heddle's own. The rules of iptables keep the words of iptables-save, because a fix must name
+ * them so. The code for rules is loaded with the first table.
  */
-import type { Family } from "../../../base/addr/index.ts";
 import { isReservedTable } from "../../../overlay/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
+import {
+  type ListedChain,
+  legacyTables,
+  listJson,
+  listOutlines,
+  listSaved,
+  type TableOutline,
+  wholeChainsMax,
+} from "../parser/listing.ts";
 import type { PacketFilter } from "./packet-filter.ts";
-
-interface BaseChain {
-  readonly family: string;
-  readonly table: string;
-  readonly name: string;
-  readonly type?: string;
-  readonly hook?: string;
-}
 
 /** The base chains that a reader needs, and the tables in which iptables keeps them. */
 interface Selection {
@@ -41,72 +40,60 @@ export function readNat(host: HostView, hook: "prerouting" | "postrouting"): Pro
 }
 
 async function readSelected(host: HostView, selection: Selection): Promise<ReadFilters> {
-  const chains = objectsOf(await host.run(["nft", "-j", "list", "chains"]));
-  if (chains === undefined) return { filters: [], unread: ["the ruleset of nftables"] };
-  const tables = new Set(
-    chains.flatMap((object) => {
-      const { chain } = object as { chain?: BaseChain };
-      const isOurs = chain && isReservedTable(chain.family, chain.table);
-      const routes = ["ip", "ip6", "inet", "netdev"].includes(chain?.family ?? "");
-      const isOnHook = selection.hooks.includes(chain?.hook ?? "");
-      const decides = routes && chain?.type === selection.type && isOnHook;
-      return decides && !isOurs ? [`${chain.family} ${chain.table}`] : [];
-    }),
+  const { type, hooks, iptablesTables } = selection;
+  const outlines = await listOutlines(host);
+  if (!outlines) return { filters: [], unread: ["the ruleset of nftables"] };
+  const decides = (chain: ListedChain) => chain.type === type && hooks.includes(chain.hook ?? "");
+  const tables = outlines.filter(
+    ({ family, name, chains }) =>
+      ["ip", "ip6", "inet", "netdev"].includes(family) &&
+      !isReservedTable(family, name) &&
+      chains.some(decides),
   );
   const found = await Promise.all([
-    ...[...tables].map(async (table) => (await readTable(host, table, selection)) ?? `the table ${table}`),
-    ...legacyTables(host, selection).map(
-      async ([family, table]) =>
-        (await readSaved(host, family, "legacy", table)) ?? `the IPv${family} rules of iptables-legacy`,
-    ),
+    ...tables.map((table) => readTable(host, table, selection)),
+    ...legacyTables(host)
+      .filter(({ name }) => iptablesTables.includes(name))
+      .map(async ({ family, name }) => {
+        const { readIptables } = await import("./iptables-rules.ts");
+        const [saved, version] = [
+          await listSaved(host, "legacy", family, name),
+          family === "ip" ? 4 : 6,
+        ] as const;
+        return (
+          readIptables(saved, version, "iptables-legacy", name) ??
+          `the IPv${version} rules of iptables-legacy`
+        );
+      }),
   ]);
   return {
-    filters: found.filter((each) => typeof each !== "string"),
-    unread: [...new Set(found.filter((each) => typeof each === "string"))],
+    filters: found.flat().filter((each) => typeof each !== "string"),
+    unread: [...new Set(found.flat().filter((each) => typeof each === "string"))],
   };
 }
 
+/** The base chains that iptables-save omits become a filter of nft. A text names what could not be listed. */
 async function readTable(
   host: HostView,
-  name: string,
+  { family, name, chains }: TableOutline,
   { type, iptablesTables }: Selection,
-): Promise<PacketFilter | undefined> {
-  const [family = "", table = ""] = name.split(" ");
-  if (iptablesTables.includes(table) && (family === "ip" || family === "ip6")) {
-    const saved = await readSaved(host, family === "ip" ? 4 : 6, "nft", table);
-    if (saved) return saved;
-  }
-  const objects = objectsOf(await host.run(["nft", "-j", "list", "table", family, table]));
-  return objects && (await import("./nft-rules.ts")).readNft(family, table, objects, type);
-}
-
-function legacyTables(host: HostView, { iptablesTables }: Selection): (readonly [Family, string])[] {
-  return ([4, 6] as const).flatMap((family) => {
-    const loaded = host.read(`/proc/net/ip${family === 4 ? "" : "6"}_tables_names`)?.split("\n") ?? [];
-    return iptablesTables.filter((table) => loaded.includes(table)).map((table) => [family, table] as const);
-  });
-}
-
-/** The command without a suffix is the host's default variant. */
-async function readSaved(
-  host: HostView,
-  family: Family,
-  variant: "nft" | "legacy",
-  table: string,
-): Promise<PacketFilter | undefined> {
-  const program = family === 4 ? "iptables" : "ip6tables";
-  const saved =
-    (await host.run([`${program}-${variant}-save`, "-t", table])) ??
-    (await host.run([`${program}-save`, "-t", table]));
-  const { readIptables } = await import("./iptables-rules.ts");
-  return readIptables(saved ?? "", family, variant === "nft" ? "iptables" : "iptables-legacy", table);
-}
-
-export function objectsOf(text: string | undefined): readonly unknown[] | undefined {
-  if (text === undefined) return undefined;
-  try {
-    return (JSON.parse(text) as { nftables?: readonly unknown[] }).nftables ?? [];
-  } catch {
-    return undefined;
-  }
+): Promise<readonly (PacketFilter | string)[]> {
+  const [{ readIptables }, { readNft }, { chainsIn }] = await Promise.all([
+    import("./iptables-rules.ts"),
+    import("./nft-rules.ts"),
+    import("../parser/nft-chains.ts"),
+  ]);
+  const list = () => listJson(host, "-t", "list", "table", family, name);
+  const [text, small] = await Promise.all([
+    /^ip6?$/.test(family) && iptablesTables.includes(name) ? listSaved(host, "nft", family, name) : "",
+    chains.length <= wholeChainsMax ? list() : undefined,
+  ]);
+  const saved = readIptables(text, family === "ip" ? 4 : 6, "iptables", name, chainsIn(small ?? []));
+  const isOmitted = (chain: ListedChain) => chain.type === type && !saved?.chains.has(chain.name);
+  if (saved && !chains.some(isOmitted)) return [saved];
+  const objects = small ?? (await list());
+  return [
+    ...(saved ? [saved] : []),
+    objects ? readNft(family, name, objects, isOmitted) : `the table ${family} ${name}`,
+  ];
 }

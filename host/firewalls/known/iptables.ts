@@ -1,10 +1,9 @@
 /** The matches and targets of iptables that the fast path reproduces, and a table of iptables-save(8) in the terms of walk.ts. Pure. */
 import { shownName } from "../../../base/text/index.ts";
-import { rangeOf, wordsOf } from "../filter/iptables-rules.ts";
+import { type Extension, extensionsOf, type Option, rangeOf, savedTable } from "../parser/saved-rules.ts";
 import {
   type Answer,
   answerOf,
-  type BaseChain,
   cachedFlags,
   flagBits,
   type Packets,
@@ -84,71 +83,19 @@ export const iptablesTables: ReadonlyMap<string, number> = new Map([
 const matches = new Map<string, readonly string[]>(Object.entries(knownOfIptables.matches));
 const changes = new Map<string, "any" | readonly string[]>(Object.entries(knownOfIptables.changes));
 const has = (list: readonly string[], name: string) => list.includes(name);
-/** Their value is free text, which may look like an option. */
-const takesText = /^(?:-[iojg]|--(?:comment|string|(?:nf)?log-prefix|(?:hashlimit-)?name|match-set))$/;
-
-interface Option {
-  readonly name: string;
-  readonly values: string[];
-  readonly isNegated: boolean;
-}
-
-/** A match or a target. */
-interface Extension {
-  readonly flag: string;
-  readonly name: string;
-  readonly options: Option[];
-}
-
-/** A quoted comment may contain line breaks. */
-function linesOf(saved: string): readonly string[] {
-  return saved.match(/(?: "(?:[^"\\]|\\.)*"|[^\n])+/g) ?? [];
-}
-
-/** Returns the rules of each chain, from the text of one table or from that of `iptables -S`. */
-export function savedChains(saved: string): ReadonlyMap<string, readonly string[]> {
-  const chains = new Map<string, string[]>();
-  for (const line of linesOf(saved)) {
-    const [, declared] = /^(?::|-[PN] )(\S+)/.exec(line) ?? [];
-    const [, chain = "", text = ""] = /^-A (\S+) ?(.*)/s.exec(line) ?? [];
-    chains.get(chain)?.push(text);
-    if (declared !== undefined) chains.set(declared, []);
-  }
-  return chains;
-}
 
 /** Returns undefined if the text lacks the whole table. */
 export function iptablesTable(saved: string, family: string, name: string): Table | undefined {
-  const lines = linesOf(saved);
-  if (!lines.includes(`*${name}`) || !lines.includes("COMMIT")) return undefined;
+  const { chains, bases } = savedTable(saved, name) ?? {};
+  if (!chains || !bases) return undefined;
   const priority = iptablesTables.get(name) ?? 0;
-  const bases = lines.flatMap((line): BaseChain[] => {
-    const [, name, policy] = /^:(\S+) (ACCEPT|DROP)/.exec(line) ?? [];
-    return name ? [{ name, hook: name.toLowerCase(), priority, dropsByDefault: policy === "DROP" }] : [];
-  });
-  const chains = savedChains(saved);
   const parsed = new Map<string, readonly Rule[]>();
   const rulesOf = (chain: string) => {
     const rules = parsed.get(chain) ?? chains.get(chain)?.map((text) => iptablesRule(text, chains)) ?? [];
     parsed.set(chain, rules);
     return rules;
   };
-  return { family, bases, rulesOf };
-}
-
-function extensionsOf(text: string): Extension[] {
-  const extensions: Extension[] = [{ flag: "-m", name: "ip", options: [] }];
-  const words = wordsOf(text);
-  for (let at = 0; at < words.length;) {
-    const isNegated = words[at] === "!";
-    if (isNegated) at++;
-    const name = words[at++] ?? "";
-    const values = takesText.test(name) ? [words[at++] ?? ""] : [];
-    while (at < words.length && !/^(?:-|!$)/.test(words[at] ?? "")) values.push(words[at++] ?? "");
-    if (/^-[mjg]$/.test(name)) extensions.push({ flag: name, name: values[0] ?? "", options: [] });
-    else extensions.at(-1)?.options.push({ name, values, isNegated });
-  }
-  return extensions;
+  return { family, bases: bases.map((base) => ({ ...base, priority })), rulesOf };
 }
 
 /** @param chains tells chains from targets */

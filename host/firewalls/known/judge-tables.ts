@@ -1,9 +1,10 @@
 /** Finds the unknown rules of single tables. It is loaded with the first foreign table. */
 import type { HostView } from "../../doctor/host-view.ts";
-import { iptablesTables } from "./iptables.ts";
+import { listSaved } from "../parser/listing.ts";
+import { iptablesTable, iptablesTables } from "./iptables.ts";
 import { type ListedTable, listTables } from "./listing.ts";
 import { described, shown, type UnknownRules } from "./naming.ts";
-import { readLegacyTable, readTable } from "./read-table.ts";
+import { readTable } from "./read-table.ts";
 import { type Tunnel, unknownRulesOf } from "./walk.ts";
 
 export async function judgeLegacy(
@@ -13,7 +14,7 @@ export async function judgeLegacy(
   tunnel: Tunnel | undefined,
 ): Promise<Partial<UnknownRules>> {
   if (!iptablesTables.has(name)) return {};
-  const table = await readLegacyTable(host, family, name);
+  const table = iptablesTable(await listSaved(host, "legacy", family, name), family, name);
   const title = `${family} ${name} of iptables-legacy`;
   if (!table) return { unread: [lacking(title, `${family}tables-legacy-save`)] };
   return { rules: described(unknownRulesOf(table, tunnel), name, title, "") };

@@ -1,25 +1,14 @@
 /**
- * Lists the foreign tables of nftables that cached packets would pass.
+ * Lists the tables of nftables that cached packets would pass.
  *
  * Cost, in CPU time with nft 1.0.6: `-t list ruleset` is the only listing of rules that does not fetch the elements of sets (0.03 s
  * instead of 1.4 s with 100,000 networks), but it fetches all rules (7 s instead of 0.3 s with 50,000 rules for NAT in 12,500 chains).
  * So the number of chains decides how the rules are listed.
  */
 import type { HostView } from "../../doctor/host-view.ts";
-import { objectsOf } from "../filter/read-filters.ts";
+import { listJson, listOutlines, type Objects, wholeChainsMax } from "../parser/listing.ts";
 import { flowHooks, tunnelHooks } from "./hooks.ts";
-import type { Json } from "./nft.ts";
 import type { BaseChain, Tunnel } from "./walk.ts";
-
-interface ListedChain {
-  readonly family: string;
-  readonly table: string;
-  readonly name: string;
-  readonly type?: string;
-  readonly hook?: string;
-  readonly prio?: number;
-  readonly policy?: string;
-}
 
 export interface ListedTable {
   readonly family: string;
@@ -32,29 +21,19 @@ export interface ListedTable {
   text(): Promise<string | undefined>;
 }
 
-export type Objects = Readonly<Record<string, Json>>;
-
-/**
- * A ruleset with more chains is listed table by table, and such a table chain by chain, because kube-proxy keeps a few filters among
- * thousands of chains for NAT.
- */
-export const wholeChainsMax = 500;
-
 export async function listTables(
   host: HostView,
   tunnel: Tunnel | undefined,
 ): Promise<ListedTable[] | undefined> {
-  const listed = await listJson(host, "list", "chains");
+  const listed = await listOutlines(host);
   if (!listed) return undefined;
-  const chains = listed.flatMap((object) => (object["chain"] as ListedChain | undefined) ?? []);
   const isOnTheWay = (hook: string) => flowHooks.includes(hook) || (tunnel && tunnelHooks.includes(hook));
-  const isSmall = chains.length <= wholeChainsMax;
+  const isSmall = listed.reduce((sum, { chains }) => sum + chains.length, 0) <= wholeChainsMax;
   const ruleset = once(async () => (isSmall ? listJson(host, "-t", "list", "ruleset") : undefined));
   const rulesetText = once(async () => (isSmall ? host.run(["nft", "-t", "list", "ruleset"]) : undefined));
-  return [...Map.groupBy(chains, ({ family, table }) => `${family} ${table}`)].flatMap(([key, ofTable]) => {
-    const { family = "", table: name = "" } = ofTable[0] ?? {};
+  return listed.flatMap(({ family, name, chains }) => {
     // Chains of the type nat see only the first packet of a flow.
-    const bases = ofTable.flatMap(({ name, type, hook, prio: priority = 0, policy }) =>
+    const bases = chains.flatMap(({ name, type, hook, prio: priority = 0, policy }) =>
       hook !== undefined && type !== "nat" && (family === "bridge" || isOnTheWay(hook))
         ? { name, hook, priority, dropsByDefault: policy === "drop" }
         : [],
@@ -65,14 +44,12 @@ export async function listTables(
     const objects = async () =>
       (await ruleset())?.filter(isOfTable) ?? listJson(host, "-t", "list", "table", family, name);
     const text = async () =>
-      (await rulesetText())?.split(/^(?=table )/m).find((each) => each.startsWith(`table ${key} {`)) ??
+      (await rulesetText())
+        ?.split(/^(?=table )/m)
+        .find((each) => each.startsWith(`table ${family} ${name} {`)) ??
       host.run(["nft", "-t", "list", "table", family, name]);
-    return { family, name, bases, chainCount: ofTable.length, objects, text };
+    return { family, name, bases, chainCount: chains.length, objects, text };
   });
-}
-
-export async function listJson(host: HostView, ...words: string[]): Promise<readonly Objects[] | undefined> {
-  return objectsOf(await host.run(["nft", "-j", ...words])) as readonly Objects[] | undefined;
 }
 
 function once<T>(start: () => Promise<T>): () => Promise<T> {

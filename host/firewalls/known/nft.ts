@@ -1,5 +1,6 @@
 /** The expressions and statements of nftables that the fast path reproduces, and a rule of libnftables-json(5) in the terms of walk.ts. Pure. */
 import { shownName } from "../../../base/text/index.ts";
+import type { Json } from "../parser/listing.ts";
 import {
   type Answer,
   answerOf,
@@ -84,7 +85,6 @@ export const knownOfNft = {
   ],
 };
 
-export type Json = Readonly<Record<string, unknown>>;
 /** The table's sets and maps by their names, each with an `@` before it. */
 export type Sets = ReadonlyMap<string, Json>;
 

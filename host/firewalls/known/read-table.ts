@@ -1,12 +1,11 @@
-/**
- * Reads the rules of a foreign table. The JSON of nft is the source of all rules, because iptables-nft-save
- * silently omits what it cannot express. That program only adds the options of iptables' extensions, which the JSON lacks.
- */
+/** Reads those rules of a foreign table that cached packets can reach. */
 import type { HostView } from "../../doctor/host-view.ts";
-import { wordsOf } from "../filter/iptables-rules.ts";
-import { iptablesRule, iptablesTable, iptablesTables, savedChains } from "./iptables.ts";
-import { type ListedTable, listJson, type Objects, wholeChainsMax } from "./listing.ts";
-import { hasExtension, type Json, nftRules, setsIn, statementsAddedBy } from "./nft.ts";
+import { type Json, listJson, type Objects, wholeChainsMax } from "../parser/listing.ts";
+import { arePaired, chainsIn, type NftRule, targetOf } from "../parser/nft-chains.ts";
+import { savedChains } from "../parser/saved-rules.ts";
+import { iptablesRule, iptablesTables } from "./iptables.ts";
+import type { ListedTable } from "./listing.ts";
+import { hasExtension, nftRules, setsIn, statementsAddedBy } from "./nft.ts";
 import type { Rule, Table } from "./walk.ts";
 
 export interface ReadTable extends Table {
@@ -26,18 +25,6 @@ export async function readTable(host: HostView, listed: ListedTable): Promise<Re
   return whole && readChains(host, listed, whole);
 }
 
-export async function readLegacyTable(
-  host: HostView,
-  family: string,
-  name: string,
-): Promise<Table | undefined> {
-  // Before version 1.8, iptables had only this variant, and no suffix.
-  const saved =
-    (await host.run([`${family}tables-legacy-save`, "-t", name])) ??
-    (await host.run([`${family}tables-save`, "-t", name]));
-  return saved && !/^#.*\(nf_tables\)/m.test(saved) ? iptablesTable(saved, family, name) : undefined;
-}
-
 /**
  * Reads the chains that the base chains lead to, and the sets and maps that those use.
  * @param whole the table's objects; without them, each is listed by itself
@@ -47,13 +34,12 @@ async function readChains(
   { family, name: table, bases }: ListedTable,
   whole: readonly Objects[] | undefined,
 ): Promise<ReadTable | undefined> {
-  const statements = new Map<string, (readonly Json[])[]>();
+  const listed = new Map<string, readonly NftRule[]>();
   const sets = new Map<string, Json>();
   const added = statementsAddedBy(whole?.flatMap(({ rule }) => (rule?.["expr"] ?? []) as Json[]) ?? []);
   const take = (objects: readonly Objects[]) => {
-    for (const { chain, rule, set, map = set } of objects) {
-      if (chain) statements.set(`${chain["name"]}`, []);
-      if (rule) statements.get(`${rule["chain"]}`)?.push((rule["expr"] ?? []) as Json[]);
+    for (const [name, { rules }] of chainsIn(objects)) listed.set(name, rules);
+    for (const { set, map = set } of objects) {
       const name = `@${map?.["name"]}`;
       if (map) sets.set(name, { ...map, stmt: [map["stmt"] ?? [], added.get(name) ?? []].flat() });
     }
@@ -80,9 +66,10 @@ async function readChains(
   const reached = new Set(bases.map(({ name }) => name));
   let isTorn = false;
   for (const chain of reached) {
-    if (!statements.has(chain) && !(await list("chain", chain))) return undefined;
-    const ofChain = statements.get(chain) ?? [];
-    for (const { kind, name } of setsIn(ofChain)) {
+    if (!listed.has(chain) && !(await list("chain", chain))) return undefined;
+    const ofChain = listed.get(chain) ?? [];
+    const statements = ofChain.map((rule) => rule.statements);
+    for (const { kind, name } of setsIn(statements)) {
       const isMissing = sets.has(name) ? sets.get(name)?.["map"] === "verdict" : !whole;
       if (!isMissing || withElements.has(name)) continue;
       if (!(await list(sets.has(name) ? "map" : kind, name.slice(1)))) return undefined;
@@ -90,30 +77,18 @@ async function readChains(
       if (!whole && sets.get(name)?.["size"] !== undefined) return undefined;
       withElements.add(name);
     }
-    const texts = ofChain.some(hasExtension) ? await saved.of(chain) : [];
+    const texts = statements.some(hasExtension) ? await saved.of(chain) : [];
     const isPaired = arePaired(ofChain, texts);
     isTorn ||= texts.length > 0 && !isPaired;
     const parsed = ofChain.flatMap((rule, index) => {
-      const text = isPaired && hasExtension(rule) ? texts[index] : undefined;
+      const text = isPaired && hasExtension(rule.statements) ? texts[index] : undefined;
       const chains = new Set([targetOf(rule)]);
-      return nftRules(rule, sets, text === undefined ? undefined : iptablesRule(text, chains));
+      return nftRules(rule.statements, sets, text === undefined ? undefined : iptablesRule(text, chains));
     });
     rules.set(chain, parsed);
     for (const { verdict } of parsed) if (verdict && "chain" in verdict) reached.add(verdict.chain);
   }
   return { family, bases, rulesOf: (chain) => rules.get(chain) ?? [], lacks: saved.lacks, isTorn };
-}
-
-/** Both listings have one entry per rule. Their number is not enough, because Docker moves its jumps at each start. */
-function arePaired(rules: readonly (readonly Json[])[], texts: readonly string[]): boolean {
-  const jumpsAlike = (target: string | undefined, index: number) =>
-    target === undefined || wordsOf(texts[index] ?? "").includes(target);
-  return texts.length === rules.length && rules.map(targetOf).every(jumpsAlike);
-}
-
-function targetOf(rule: readonly Json[]): string | undefined {
-  const jump = (rule.at(-1)?.["jump"] ?? rule.at(-1)?.["goto"]) as Json | undefined;
-  return jump && `${jump["target"]}`;
 }
 
 /** The rules of one table as iptables-nft prints them. */

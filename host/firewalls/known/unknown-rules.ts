@@ -4,6 +4,7 @@
  */
 import type { TableName } from "../../../overlay/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
+import { legacyTables } from "../parser/listing.ts";
 import { listTables } from "./listing.ts";
 import type { UnknownRules } from "./naming.ts";
 import type { Tunnel } from "./walk.ts";
@@ -21,16 +22,13 @@ export interface UnknownRulesOptions {
 
 export async function readUnknownRules(host: HostView, options: UnknownRulesOptions): Promise<UnknownRules> {
   const tunnel = tunnelOf(host, options.tunnelPort);
-  const legacy = (["ip", "ip6"] as const).flatMap((family) =>
-    (host.read(`/proc/net/${family}_tables_names`)?.match(/\S+/g) ?? []).map((name) => ({ family, name })),
-  );
   const tables = (await listTables(host, tunnel))?.filter(
     ({ family, name }) => !options.ownTables.some((own) => own.family === family && own.name === name),
   );
   const judges = () => import("./judge-tables.ts");
   const parts = await Promise.all([
     ...(tables ?? []).map(async (table) => (await judges()).judgeTable(host, table, tunnel)),
-    ...legacy
+    ...legacyTables(host)
       .filter(({ family, name }) => !options.emptyLegacyTables?.includes(`${family} ${name}`))
       .map(async ({ family, name }) => (await judges()).judgeLegacy(host, family, name, tunnel)),
   ]);

@@ -7,7 +7,7 @@
  * Cost: one visit of each reachable rule per kind of packet and base chain.
  */
 import type { Family } from "../../../base/addr/index.ts";
-import type { PortRange } from "../filter/packet-filter.ts";
+import type { PortRange } from "../parser/saved-rules.ts";
 import { flowHooks, linkHooks, tunnelHooks } from "./hooks.ts";
 
 /** The outer packets of VXLAN. Their source port differs from packet to packet, so they may be new to conntrack. */

@@ -36,11 +36,14 @@ function linesOf(saved: string): readonly string[] {
 /** Returns the rules of each chain, from the text of one table or from that of `iptables -S`. */
 export function savedChains(saved: string): ReadonlyMap<string, readonly string[]> {
   const chains = new Map<string, string[]>();
-  for (const line of linesOf(saved)) {
+  const lines = linesOf(saved);
+  for (const line of lines) {
     const [, declared] = /^(?::|-[PN] )(\S+)/.exec(line) ?? [];
+    if (declared !== undefined) chains.set(declared, []);
+  }
+  for (const line of lines) {
     const [, chain = "", text = ""] = /^-A (\S+) ?(.*)/s.exec(line) ?? [];
     chains.get(chain)?.push(text);
-    if (declared !== undefined) chains.set(declared, []);
   }
   return chains;
 }

@@ -130,7 +130,8 @@ function recordRules(): readonly string[] {
     `add @${refusalCountsSet} { meta mark counter }`,
     `iif 0 ${sampleRate(sourceSamplesPerSecond)} ${log}`,
     ...families.flatMap(({ family, ip }) => {
-      const [set, source] = [`record_sources${family}`, `iifname . ${ip} saddr`];
+      const set = `record_sources${family}`;
+      const source = `iifname . ${ip} saddr`;
       const ofSource = `update @${set} { ${source} ${sampleRate(sourceSamplesPerSecond)} }`;
       return [
         `${source} @${set} ${ofSource} ${sampleRate(repeatedSamplesPerSecond, repeatedSamplesPerSecond)} ${log}`,

@@ -57,11 +57,9 @@ export function planChange(
     ...current.filter((table) => !among(desired, table)).map(removalSteps),
   ];
   if (!all.every((steps) => steps !== undefined)) return undefined;
-  const [early, main, late] = [
-    all.flatMap((steps) => steps.early),
-    all.flatMap((steps) => steps.main),
-    all.flatMap((steps) => steps.late),
-  ];
+  const early = all.flatMap((steps) => steps.early);
+  const main = all.flatMap((steps) => steps.main);
+  const late = all.flatMap((steps) => steps.late);
   return all.some(({ isApart }) => isApart) ? [early, main, late] : [[], [...early, ...main], late];
 }
 

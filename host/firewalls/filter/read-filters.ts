@@ -56,10 +56,8 @@ async function readSelected(host: HostView, selection: Selection): Promise<ReadF
       .filter(({ name }) => iptablesTables.includes(name))
       .map(async ({ family, name }) => {
         const { readIptables } = await import("./iptables-rules.ts");
-        const [saved, version] = [
-          await listSaved(host, "legacy", family, name),
-          family === "ip" ? 4 : 6,
-        ] as const;
+        const saved = await listSaved(host, "legacy", family, name);
+        const version = family === "ip" ? 4 : 6;
         return (
           readIptables(saved, version, "iptables-legacy", name) ??
           `the IPv${version} rules of iptables-legacy`

@@ -3,6 +3,14 @@ import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  tables: {
+    redirect: {
+      family: "inet",
+      name: "heddle_consul",
+      holds:
+        "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric",
+    },
+  } as const,
   problems: {
     /** A host cannot carry out its part of a move from Consul, or does not know which side is the authority. */
     "consul-move-stuck": {},

@@ -8,6 +8,13 @@ const lacksNetwork = {
 };
 
 export const declared = {
+  tables: {
+    ownDns: {
+      family: "inet",
+      name: "heddle_own_dns",
+      holds: "a network, with its pools and its rules in the kernel",
+    },
+  } as const,
   problems: {
     /** Containers in Heddle's networks have labels that no Traefik can use. */
     "traefik-labels-unused": { forOwner: {} },

@@ -3,6 +3,9 @@ import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  tables: {
+    router: { family: "inet", name: "heddle_peers", holds: "a peer" },
+  } as const,
   problems: {
     /** Peers cannot connect to this gateway, or cannot reach some containers. */
     "peers-failing": {

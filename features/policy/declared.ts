@@ -2,6 +2,10 @@
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  tables: {
+    packets: { family: "inet", name: "heddle_policy", holds: "a network policy", refuses: true },
+    frames: { family: "bridge", name: "heddle_policy", holds: "a network policy", refuses: true },
+  } as const,
   problems: {
     /** The kernel does not have the current policies. */
     "policies-outdated": { effect: "the kernel does not have the current policies" },

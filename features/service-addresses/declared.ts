@@ -2,6 +2,9 @@
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  tables: {
+    services: { family: "inet", name: "heddle_services", holds: "a service address" },
+  } as const,
   problems: {
     /** The node does not balance some service addresses, or leaves out instances. */
     "service-addresses-failing": {

@@ -31,7 +31,7 @@ async function serve(port = 0) {
 }
 
 function memberAt(port: number, limits = {}, tls?: SecureContext): Member {
-  const member = new Member(`127.0.0.1:${port}`, tls, { ...etcdLimits, ...limits });
+  const member = new Member(`127.0.0.1:${port}`, tls && (() => tls), { ...etcdLimits, ...limits });
   onTestFinished(() => member.close());
   return member;
 }

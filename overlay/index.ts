@@ -11,6 +11,7 @@
  */
 
 export { localTable, mainTable } from "../kernel/index.ts";
+export { segmentLinks } from "./backends/bridge.ts";
 export {
   type BackendName,
   backendNames,
@@ -51,6 +52,7 @@ export {
   gatewaysMax,
   hostInterfaceName,
   hostPrefix,
+  isDevice,
   isGateway,
   isHostEnd,
   isOurs,
@@ -64,15 +66,6 @@ export {
   wireguardPeersLink,
 } from "./entry/ownership.ts";
 export type { TableEntry } from "./entry/table-entry.ts";
-export { declared as fastPathDeclared } from "./fast-path/declared.ts";
-export {
-  type FastPathStatus,
-  type FastPathUnknown,
-  type FormerSettings,
-  loadFastPath,
-  loadFastPathRemoval,
-} from "./fast-path/index.ts";
-export { declared as flowsDeclared } from "./flows/declared.ts";
 export {
   type CrowdedKind,
   type CrowdedTable,
@@ -117,10 +110,10 @@ export type { BudgetSource } from "./path/probe-budget.ts";
 export { answerLogGroup } from "./path/probe-marks.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
 export { unsampledAuditMark } from "./policy/audit-recording.ts";
-export { declared as policyDeclared } from "./policy/declared.ts";
 export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
 export { PolicyFilter } from "./policy/policy-filter.ts";
 export type { KernelFailure } from "./problem.ts";
+export { problemOf } from "./problem.ts";
 export {
   type LanAnnouncer,
   type LanFacts,
@@ -133,11 +126,11 @@ export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
 export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
-export { declared as servicesDeclared } from "./service-addresses/declared.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export type { NetworkTargets, ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
 export { readServiceRanges } from "./service-addresses/service-routes.ts";
 export * from "./tables/index.ts";
+export type { Tables } from "./underlay.ts";
 export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {

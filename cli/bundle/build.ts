@@ -42,7 +42,7 @@ const entries = {
 /** Files that `ownFile` finds, by their name in the bundle. */
 const copied = {
   "author.txt": "render/author.ts",
-  "flow-cache.o": "overlay/fast-path/flow-cache.o",
+  "flow-cache.o": "features/fast-path/kernel/flow-cache.o",
   ...Object.fromEntries(
     ["shim.x64", "shim.arm64", "link-socket.x64", "link-socket.arm64"].map((name) => [
       name,

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { writeWhole } from "../../base/files/index.ts";
 import { systemBootClock } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { FormerSettings } from "../../overlay/index.ts";
+import type { FormerSettings } from "./kernel/index.ts";
 
 export function formerSettingsPath(dataDir: string): string {
   return join(dataDir, "before-fast-path.conf");

@@ -8,9 +8,9 @@ import type { AgentContext } from "../../daemon/agent/agent-part.ts";
 import { Teardown } from "../../daemon/process/teardown.ts";
 import type { TrafficControl } from "../../kernel/index.ts";
 import { refusal } from "../../kernel/refusal.ts";
-import type { FastPathStatus } from "../../overlay/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { formerSettings, formerSettingsPath } from "./former-settings.ts";
+import type { FastPathStatus } from "./kernel/index.ts";
 import { startNodeFastPath } from "./node-fast-path.ts";
 import { fastPathComponent } from "./report.ts";
 

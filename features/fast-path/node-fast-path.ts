@@ -4,8 +4,8 @@ import type { Ip } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
 import { type HostUses, readUnknownRules, systemHost } from "../../host/index.ts";
-import { loadFastPath } from "../../overlay/index.ts";
 import { formerSettings } from "./former-settings.ts";
+import { loadFastPath } from "./kernel/index.ts";
 import { kernelObstacle } from "./obstacles.ts";
 import {
   asideOf,

@@ -4,7 +4,7 @@ import { faultOfMessage } from "../../base/errors/index.ts";
 import { problemOfFault } from "../../base/problems/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import type { HostUses } from "../../host/index.ts";
-import type { FastPathStatus, FastPathUnknown } from "../../overlay/index.ts";
+import type { FastPathStatus, FastPathUnknown } from "./kernel/index.ts";
 
 const name = "fast path";
 const code = "fast-path-failing";

@@ -1,9 +1,10 @@
 /** Removes the fast path of an earlier agent: for a start without the option and for a purge. */
 import { existsSync, rmSync } from "node:fs";
 import type { Kernel } from "../../kernel/index.ts";
-import { hasTable, loadFastPathRemoval } from "../../overlay/index.ts";
+import { hasTable } from "../../overlay/index.ts";
 import { declared } from "./declared.ts";
 import { formerSettings, formerSettingsPath } from "./former-settings.ts";
+import { loadFastPathRemoval } from "./kernel/index.ts";
 
 export async function wasFastPathOn(kernel: Kernel, dataDir: string): Promise<boolean> {
   if (existsSync(formerSettingsPath(dataDir))) return true;

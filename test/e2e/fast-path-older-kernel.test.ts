@@ -20,9 +20,14 @@ let server: Member;
 
 beforeAll(async () => {
   const object = join(folder, "flow-cache.o");
-  run(["sh", join(projectRoot, "overlay/fast-path/bpf/generate"), object, "-DDECAP_L4_UDP=(1 << 30)"]);
+  run([
+    "sh",
+    join(projectRoot, "features/fast-path/kernel/bpf/generate"),
+    object,
+    "-DDECAP_L4_UDP=(1 << 30)",
+  ]);
   // Each test file has its own mounts. A newer file would make the bundle count as outdated.
-  run(["touch", "-r", join(projectRoot, "overlay/fast-path/flow-cache.o"), object]);
+  run(["touch", "-r", join(projectRoot, "features/fast-path/kernel/flow-cache.o"), object]);
   for (const path of globSync("{dist,overlay}/**/flow-cache.o", { cwd: projectRoot }))
     run(["mount", "--bind", object, join(projectRoot, path)]);
   cluster = await TestCluster.open({ hosts: { h1: 1, far: 2 }, agent: () => ["--fast-path"] });

@@ -10,11 +10,11 @@ import { portTables } from "../../daemon/server/replication/member/port-table.ts
 import { agentParts } from "../../features/agent-parts.ts";
 import { redirectTable } from "../../features/consul-move/agent/redirect-table.ts";
 import { ownDnsTable } from "../../features/docker/own-dns/table.ts";
+import { offerTable } from "../../features/fast-path/kernel/table.ts";
 import { routerFilter } from "../../features/peers/agent/router-filter.ts";
 import { readFilters } from "../../host/firewalls/filter/read-filters.ts";
 import { readUnknownRules, systemHost } from "../../host/index.ts";
 import { openKernel } from "../../kernel/index.ts";
-import { offerTable } from "../../overlay/fast-path/table.ts";
 import { crowdedTable } from "../../overlay/flows/crowded-table.ts";
 import { endedTable } from "../../overlay/flows/ended-table.ts";
 import { coreTables, type FabricNetwork, type Table, TableKeeper, tablePath } from "../../overlay/index.ts";

@@ -1,8 +1,8 @@
 /** The fast path may serve only what the comparison tries. */
 import { expect, test } from "vitest";
+import { knownLinkKinds, knownQdiscs } from "../../../features/fast-path/kernel/placement.ts";
 import { knownOfIptables } from "../../../host/firewalls/known/iptables.ts";
 import { knownOfNft } from "../../../host/firewalls/known/nft.ts";
-import { knownLinkKinds, knownQdiscs } from "../../../overlay/fast-path/placement.ts";
 import { catalogue, drawParts } from "./catalogue.ts";
 import { iptablesCases } from "./iptables.ts";
 

@@ -9,8 +9,8 @@ import {
   type Program,
   refusedErrno,
   type TrafficControl,
-} from "../../kernel/index.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
+} from "../../../kernel/index.ts";
+import { type KernelFailure, problemOf } from "../../../overlay/index.ts";
 
 export const linkHooks: readonly LinkHook[] = ["ingress", "egress"];
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Kernel, Link, TrafficControl } from "../../kernel/index.ts";
+import type { Kernel, Link, TrafficControl } from "../../../kernel/index.ts";
 import type { FirewallWatch } from "./firewall-watch.ts";
 import { readHostFacts } from "./host-facts.ts";
 

@@ -1,12 +1,11 @@
 /** Removes the fast path of any earlier process: programs, table and settings. Connections continue on the normal path. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { cidrFirst } from "../../base/addr/index.ts";
-import { type Kernel, mainTable, refusedErrno } from "../../kernel/index.ts";
-import { isHostEnd, routeProtocol } from "../entry/ownership.ts";
-import { removeTables } from "../tables/index.ts";
+import { cidrFirst } from "../../../base/addr/index.ts";
+import { type Kernel, mainTable, refusedErrno } from "../../../kernel/index.ts";
+import { isHostEnd, removeTables, routeProtocol } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import { linkHooks } from "./attachments.ts";
 import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
-import { declared } from "./declared.ts";
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED, KERNEL_NFT_REFUSED */
 export async function removeFastPath(

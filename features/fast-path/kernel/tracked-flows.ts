@@ -2,8 +2,8 @@
  * The agent's part of bpf/connections.h: it tells conntrack what BPF cannot, and drops the records that nothing else ends.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { ipFromBytes } from "../../base/addr/index.ts";
-import type { BpfMap, FlowTuple, Kernel, TcpEntries } from "../../kernel/index.ts";
+import { ipFromBytes } from "../../../base/addr/index.ts";
+import type { BpfMap, FlowTuple, Kernel, TcpEntries } from "../../../kernel/index.ts";
 import { readTimeouts, type Timeouts } from "./conntrack-settings.ts";
 import type { FlowCache } from "./flow-cache.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseIp, parseMac } from "../../base/addr/index.ts";
-import type { Address, Link, LinkDetail, LinkWiring, Qdisc } from "../../kernel/index.ts";
+import { parseIp, parseMac } from "../../../base/addr/index.ts";
+import type { Address, Link, LinkDetail, LinkWiring, Qdisc } from "../../../kernel/index.ts";
 import { type PlacementInput, planPlacement } from "./placement.ts";
 
 const mac = parseMac("02:00:00:00:00:01");

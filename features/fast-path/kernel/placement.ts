@@ -9,10 +9,10 @@
  * A cached packet passes everything below its links, such as the ports of a bond, and the queue of its outgoing link. It
  * skips the tc filters and netfilter hooks of both links, and over IPv4 the whole VXLAN device.
  */
-import { familyOf, type Ip } from "../../base/addr/index.ts";
-import { type Link, type LinkWiring, type Qdisc, scopeUniverse } from "../../kernel/index.ts";
-import { isDevice, isHostEnd, isOurs, vxlanDevice } from "../entry/ownership.ts";
-import type { Tables } from "../underlay.ts";
+import { familyOf, type Ip } from "../../../base/addr/index.ts";
+import { type Link, type LinkWiring, type Qdisc, scopeUniverse } from "../../../kernel/index.ts";
+import type { Tables } from "../../../overlay/index.ts";
+import { isDevice, isHostEnd, isOurs, vxlanDevice } from "../../../overlay/index.ts";
 import type { OfferedLinks } from "./table.ts";
 
 /** `device` is a network card. The comparison test has a case for each entry of these lists. */

@@ -5,7 +5,7 @@
  *
  * The former value is saved before the change, so a crash in between restores a value that is already in place.
  */
-import { applyAll, type Kernel, type KernelOperation, refusedErrno } from "../../kernel/index.ts";
+import { applyAll, type Kernel, type KernelOperation, refusedErrno } from "../../../kernel/index.ts";
 
 /** Values by the name below `net.netfilter`. */
 export type Settings = Readonly<Record<string, string>>;

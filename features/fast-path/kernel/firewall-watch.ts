@@ -2,10 +2,10 @@
  * Keeps the list of the host's rules that the cache does not know. A reading starts processes, so it follows only a change,
  * and a pause follows it.
  */
-import type { Clock } from "../../base/clock/index.ts";
-import { detach, forEachEvent, reportDefect } from "../../base/defects/index.ts";
-import { isFabricError } from "../../base/errors/index.ts";
-import type { Kernel, TrafficControl } from "../../kernel/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { detach, forEachEvent, reportDefect } from "../../../base/defects/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import type { Kernel, TrafficControl } from "../../../kernel/index.ts";
 import { fastPathLimits } from "./limits.ts";
 import type { Unknown } from "./placement.ts";
 

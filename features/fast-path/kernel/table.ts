@@ -5,10 +5,8 @@
  *
  * A second chain drops the segments that bpf/conntrack.h shows to conntrack alone.
  */
-import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix } from "../entry/ownership.ts";
-import { baseChain, regularChain, type Table } from "../tables/index.ts";
-import { declared } from "./declared.ts";
+import { baseChain, hostPrefix, regularChain, segmentLinks, type Table } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 
 /** OFFERED and OFFERED_UNSETTLED in bpf/flow-cache.c. */
 const offered = { settled: "7273:0", unsettled: "7273:2" } as const;

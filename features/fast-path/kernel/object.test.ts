@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readObjectFile } from "../../kernel/bpf/elf.ts";
+import { readObjectFile } from "../../../kernel/bpf/elf.ts";
 
 const committed = readFileSync(join(import.meta.dirname, "flow-cache.o"));
 const inSource = (name: string) => join(import.meta.dirname, "bpf", name);

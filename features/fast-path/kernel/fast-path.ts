@@ -8,13 +8,13 @@
  *
  * Programs stay attached when the agent stops. The next agent replaces them one by one, without a gap.
  */
-import type { Ip } from "../../base/addr/index.ts";
-import { type Clock, every } from "../../base/clock/index.ts";
-import { forEachEvent } from "../../base/defects/index.ts";
-import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
-import type { Kernel, KernelEvent, KernelTopic, TrafficControl } from "../../kernel/index.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
-import { TableKeeper, tableTopic } from "../tables/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import { type Clock, every } from "../../../base/clock/index.ts";
+import { forEachEvent } from "../../../base/defects/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import type { Kernel, KernelEvent, KernelTopic, TrafficControl } from "../../../kernel/index.ts";
+import { type KernelFailure, problemOf, TableKeeper, tableTopic } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import { Attachments, linkHooks } from "./attachments.ts";
 import {
   type FormerSettings,
@@ -22,7 +22,6 @@ import {
   relaxConntrack,
   type SettingChange,
 } from "./conntrack-settings.ts";
-import { declared } from "./declared.ts";
 import { type FirewallReading, FirewallWatch } from "./firewall-watch.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
 import { type HostFacts, readHostFacts } from "./host-facts.ts";

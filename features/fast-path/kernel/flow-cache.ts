@@ -2,10 +2,10 @@
 
 import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { ipToBytes } from "../../base/addr/index.ts";
-import { ownFile } from "../../base/files/index.ts";
-import { nextId } from "../../base/queue/index.ts";
-import type { BpfMap, LinkHook, LoadedObject, Program, TrafficControl } from "../../kernel/index.ts";
+import { ipToBytes } from "../../../base/addr/index.ts";
+import { ownFile } from "../../../base/files/index.ts";
+import { nextId } from "../../../base/queue/index.ts";
+import type { BpfMap, LinkHook, LoadedObject, Program, TrafficControl } from "../../../kernel/index.ts";
 import type { Tunnel } from "./placement.ts";
 
 /** Packets of established flows that containers sent or received. */

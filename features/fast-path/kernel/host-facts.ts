@@ -1,6 +1,6 @@
 /** Reads what the placement depends on, and notices the changes that Linux does not announce. */
-import type { Ip } from "../../base/addr/index.ts";
-import type { Kernel, Link, TrafficControl } from "../../kernel/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Kernel, Link, TrafficControl } from "../../../kernel/index.ts";
 import { linkHooks, programsOn } from "./attachments.ts";
 import { isRelaxed, optionalSysctl } from "./conntrack-settings.ts";
 import type { FirewallWatch } from "./firewall-watch.ts";

@@ -13,19 +13,19 @@ import {
   test,
   vi,
 } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { type Clock, systemClock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import { readUnknownRules, systemHost } from "../../host/index.ts";
-import { EventFeed } from "../../kernel/event-feed.ts";
-import { applyAll, type KernelTopic, mainTable, openKernel } from "../../kernel/index.ts";
-import { withinNetns, withNetns } from "../../kernel/libc/netns.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { run, tryRun, waitFor } from "../../test/lab/command.ts";
-import { Sniffer } from "../../test/lab/sniffer.ts";
-import { requireSandbox } from "../../test/world.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { readUnknownRules, systemHost } from "../../../host/index.ts";
+import { EventFeed } from "../../../kernel/event-feed.ts";
+import { applyAll, type KernelTopic, mainTable, openKernel } from "../../../kernel/index.ts";
+import { withinNetns, withNetns } from "../../../kernel/libc/netns.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { run, tryRun, waitFor } from "../../../test/lab/command.ts";
+import { Sniffer } from "../../../test/lab/sniffer.ts";
+import { requireSandbox } from "../../../test/world.ts";
+import { declared } from "../declared.ts";
 import type { Settings } from "./conntrack-settings.ts";
-import { declared } from "./declared.ts";
 import { FastPath, type FastPathOptions } from "./fast-path.ts";
 import { fastPathLimits } from "./limits.ts";
 import { removeFastPath } from "./removal.ts";

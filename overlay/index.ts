@@ -18,9 +18,11 @@ export {
   backendOf,
   hasSegment,
   isAdvertised,
+  isSourceEncrypted,
   knownBackends,
   segmentOf,
 } from "./backends/index.ts";
+export { needsWireguard } from "./backends/vxlan.ts";
 export type {
   AnnouncedPrefix,
   Carrier,
@@ -38,6 +40,7 @@ export type {
 export { withdrawEndpoint } from "./endpoint/detach.ts";
 export { prefixOf } from "./endpoint/entries.ts";
 export type { ContainerRouting, DefaultRoute } from "./endpoint/routing.ts";
+export { loose, putSetting } from "./endpoint/settings.ts";
 export type { AttachedEndpoint, DetachTarget, EndpointSpec, Segment } from "./endpoint/spec.ts";
 export {
   acceptChain,
@@ -66,6 +69,7 @@ export {
   wireguardPeersLink,
 } from "./entry/ownership.ts";
 export type { TableEntry } from "./entry/table-entry.ts";
+export { entryOperation } from "./entry/table-entry.ts";
 export {
   type CrowdedKind,
   type CrowdedTable,
@@ -80,21 +84,6 @@ export {
   type RemoteRelease,
 } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/host-state.ts";
-export {
-  type ContainerFindings,
-  type ContainerWatch,
-  type FailingPath,
-  failingPath,
-  type LostProbe,
-  type MonitoredFabric,
-  type MonitoredPath,
-  monitorLimits,
-  type NeighbourSource,
-  openContainerWatch,
-  openPathMonitor,
-  type PathMonitor,
-  type PathObservation,
-} from "./monitor/index.ts";
 export { dnsPort } from "./nft/denied.ts";
 export { isGuestPort } from "./nft/host-facts.ts";
 export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/refusals.ts";
@@ -105,9 +94,18 @@ export { foreignSourceChain } from "./nft/tenant-machines.ts";
 export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
 export type { DemandSource } from "./path/path-demand.ts";
 export type { PathChoice, PathWithHistory } from "./path/path-history.ts";
+export { pathKey } from "./path/path-key.ts";
 export { type PathReport, probePorts } from "./path/path-prober.ts";
 export type { BudgetSource } from "./path/probe-budget.ts";
-export { answerLogGroup } from "./path/probe-marks.ts";
+export {
+  answerLogGroup,
+  containerProbeMarks,
+  type ProbePlaceName,
+  probeBytesMax,
+  probeMarks,
+  specialAcks,
+} from "./path/probe-marks.ts";
+export { ProbeSchedule, relayedRestFactor, restFactor, toEnd } from "./path/probe-schedule.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
 export { unsampledAuditMark } from "./policy/audit-recording.ts";
 export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
@@ -159,3 +157,4 @@ export {
   wireguardMtu,
   wireguardPrefix,
 } from "./wireguard/index.ts";
+export { wireguardOverheadBytes } from "./wireguard/link.ts";

@@ -53,7 +53,7 @@ const exceptions = {
     "dns/fast/worker-listener.test.ts",
     "dns/wire/codec.test.ts",
     "ipam/uniqueness.test.ts",
-    "overlay/monitor/path-queues.test.ts",
+    "features/paths/monitor/path-queues.test.ts",
     "overlay/reconcile/reconciler.test.ts",
     "overlay/wireguard/mesh-prober.test.ts",
     "registry/kv/large-trees.test.ts",

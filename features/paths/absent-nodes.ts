@@ -4,7 +4,7 @@
  */
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
 import type { ControlClient, NodeListItem, ViewHandle } from "../../control/index.ts";
-import type { MonitoredPath } from "../../overlay/index.ts";
+import type { MonitoredPath } from "./monitor/index.ts";
 
 /** Minimum time after the last question for which the view stays open. */
 const lingerMs = 5 * 60_000;

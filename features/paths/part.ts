@@ -14,9 +14,10 @@ import {
   nodePart,
 } from "../../daemon/agent/index.ts";
 import type { Kernel, SynSocket } from "../../kernel/index.ts";
-import { answerLogGroup, type MonitoredPath, UnderlayMtu } from "../../overlay/index.ts";
+import { answerLogGroup, UnderlayMtu } from "../../overlay/index.ts";
 import { wireguardPart } from "../wireguard/part.ts";
 import { AbsentNodes } from "./absent-nodes.ts";
+import type { MonitoredPath } from "./monitor/index.ts";
 import { PathWatch } from "./path-watch.ts";
 import { pathsMetrics } from "./paths-component.ts";
 import { ProbeWatch } from "./probe-watch.ts";

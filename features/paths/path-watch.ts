@@ -7,19 +7,17 @@ import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { SynSocket, Traffic } from "../../kernel/index.ts";
+import type { BudgetSource, MeshPath, NodeDesired } from "../../overlay/index.ts";
 import {
-  type BudgetSource,
   failingPath,
-  type MeshPath,
   type MonitoredFabric,
   type MonitoredPath,
   monitorLimits,
   type NeighbourSource,
-  type NodeDesired,
   openPathMonitor,
   type PathMonitor,
   type PathObservation,
-} from "../../overlay/index.ts";
+} from "./monitor/index.ts";
 import { type Circumstances, pathsComponent, pathsMetrics } from "./paths-component.ts";
 
 export interface PathWatchOptions {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
-import type { PathObservation } from "../../overlay/index.ts";
+import type { PathObservation } from "./monitor/index.ts";
 import { pathsComponent } from "./paths-component.ts";
 
 const remote = { name: "s3", underlay: [parseIp("192.0.2.3")], vxlanPort: 4789 };

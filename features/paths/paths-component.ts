@@ -2,8 +2,8 @@
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
-import { type FailingPath, failingPath, type PathObservation } from "../../overlay/index.ts";
 import { nodeIsDown } from "./absent-nodes.ts";
+import { type FailingPath, failingPath, type PathObservation } from "./monitor/index.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
 export const failingPathsMax = 100;

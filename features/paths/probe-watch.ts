@@ -9,15 +9,15 @@ import { Listeners } from "../../base/listeners/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { ProbeFindings } from "../../host/index.ts";
 import type { Kernel, SynSocket } from "../../kernel/index.ts";
+import type { NodeDesired } from "../../overlay/index.ts";
 import {
   type ContainerFindings,
   type ContainerWatch,
   type LostProbe,
   type MonitoredPath,
   monitorLimits,
-  type NodeDesired,
   openContainerWatch,
-} from "../../overlay/index.ts";
+} from "./monitor/index.ts";
 
 export interface ProbeWatchOptions {
   readonly node: string;

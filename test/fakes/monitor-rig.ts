@@ -9,11 +9,11 @@ import {
   subnetAt,
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { monitorLimits } from "../../features/paths/monitor/limits.ts";
+import type { MonitoredFabric } from "../../features/paths/monitor/monitored-paths.ts";
+import { PathMonitor } from "../../features/paths/monitor/path-monitor.ts";
 import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
 import type { RemoteNode } from "../../overlay/desired.ts";
-import { monitorLimits } from "../../overlay/monitor/limits.ts";
-import type { MonitoredFabric } from "../../overlay/monitor/monitored-paths.ts";
-import { PathMonitor } from "../../overlay/monitor/path-monitor.ts";
 import { ProbeBudget } from "../../overlay/path/probe-budget.ts";
 
 const pool = parseCidr("10.0.0.0/8");

@@ -1,5 +1,5 @@
 /**
- * The findings of the agent's container probes (overlay/monitor/container-probes.ts). They show that packets are lost on
+ * The findings of the agent's container probes (features/paths/monitor/container-probes.ts). They show that packets are lost on
  * this host, but not by which rule. So a loss is a problem of its own only if no other check has found its cause.
  */
 import { cidrFamily } from "../../../base/addr/index.ts";

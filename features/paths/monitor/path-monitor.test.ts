@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { cidrNth, familyOf, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
-import { addressOf, blockOf, fabricOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
+import { cidrNth, familyOf, parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
+import { addressOf, blockOf, fabricOf, node, Rig, refuse } from "../../../test/fakes/monitor-rig.ts";
 import { monitorLimits } from "./limits.ts";
 import { monitoredPaths } from "./monitored-paths.ts";
 

@@ -14,11 +14,16 @@
  * Cost per interval: at most `containerProbesMax` probes and as many for other nodes. Only invitations and those leave the host,
  * so an idle node invites only once in `idleInvitationIntervals`.
  */
-import { type Cidr, cidrContains, familyOf, type Ip } from "../../base/addr/index.ts";
-import { type ProbeLink, refusedErrno, type SynSegment, type SynSocket } from "../../kernel/index.ts";
-import { gateway4 } from "../entry/ownership.ts";
-import { probePorts } from "../path/path-prober.ts";
-import { containerProbeMarks, type ProbePlaceName, probeMarks, specialAcks } from "../path/probe-marks.ts";
+import { type Cidr, cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { type ProbeLink, refusedErrno, type SynSegment, type SynSocket } from "../../../kernel/index.ts";
+import {
+  containerProbeMarks,
+  gateway4,
+  type ProbePlaceName,
+  probeMarks,
+  probePorts,
+  specialAcks,
+} from "../../../overlay/index.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import { smallProbeBytes } from "./path-check.ts";

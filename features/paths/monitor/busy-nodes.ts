@@ -2,10 +2,10 @@
  * Reads conntrack to find the nodes that this node exchanges traffic with, so it adds no work to the packet path.
  * It reads only the first entries of a large table. They are a fair sample, because the table is in hash order.
  */
-import { type Cidr, cidrFamily, cidrFromIp, cidrPrefix, familyOf } from "../../base/addr/index.ts";
-import type { TrackedConnection } from "../../kernel/index.ts";
-import type { RemoteNode } from "../desired.ts";
-import { probePorts } from "../path/path-prober.ts";
+import { type Cidr, cidrFamily, cidrFromIp, cidrPrefix, familyOf } from "../../../base/addr/index.ts";
+import type { TrackedConnection } from "../../../kernel/index.ts";
+import type { RemoteNode } from "../../../overlay/index.ts";
+import { probePorts } from "../../../overlay/index.ts";
 import { monitorLimits } from "./limits.ts";
 
 type Flow = Pick<TrackedConnection, "source" | "destination" | "sourcePort" | "destinationPort" | "idleMs">;

@@ -5,13 +5,12 @@
  *
  * path-queues.ts decides which paths get probes in an interval, and states the cost.
  */
-import type { Ip } from "../../base/addr/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
-import { detach } from "../../base/defects/index.ts";
-import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
-import { probePorts } from "../path/path-prober.ts";
-import type { BudgetSource } from "../path/probe-budget.ts";
-import { probeMarks, specialAcks } from "../path/probe-marks.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
+import { refusedErrno, type SynSocket, type Traffic } from "../../../kernel/index.ts";
+import type { BudgetSource } from "../../../overlay/index.ts";
+import { probeMarks, probePorts, specialAcks } from "../../../overlay/index.ts";
 import { monitorLimits } from "./limits.ts";
 import {
   type MonitoredFabric,

@@ -5,9 +5,9 @@
  * A gateway's entry does not count: some clouds pin it, and a wrong one would silence more than the paths.
  * Cost: one route lookup per address, and one dump per link of the underlay; nothing while no path is silent.
  */
-import { familyOf, type Ip, type Mac } from "../../base/addr/index.ts";
-import { chosenRoute, type Kernel } from "../../kernel/index.ts";
-import { isOurs } from "../entry/ownership.ts";
+import { familyOf, type Ip, type Mac } from "../../../base/addr/index.ts";
+import { chosenRoute, type Kernel } from "../../../kernel/index.ts";
+import { isOurs } from "../../../overlay/index.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 
 export type NeighbourSource = Pick<Kernel, "routeTo" | "neighbours" | "links">;

@@ -1,7 +1,7 @@
 /** The cause that the watch names for lost probes, on a host in memory with the rule of a VPN. */
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import type { Sighting } from "../../kernel/index.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import type { Sighting } from "../../../kernel/index.ts";
 import { ContainerWatch, type ContainerWatchOptions } from "./container-watch.ts";
 import { monitorLimits } from "./limits.ts";
 

@@ -1,7 +1,7 @@
 /** Describes a failing path with its fix. Pure. */
-import type { Family } from "../../base/addr/index.ts";
-import { shellWord } from "../../base/text/index.ts";
-import { mtuMin } from "../underlay.ts";
+import type { Family } from "../../../base/addr/index.ts";
+import { shellWord } from "../../../base/text/index.ts";
+import { mtuMin } from "../../../overlay/index.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import type { PathFault } from "./path-check.ts";
 import type { PathObservation } from "./path-monitor.ts";

@@ -3,8 +3,8 @@
  *
  * Cost: one reading of conntrack per `trafficIntervals`. A large table is read less often.
  */
-import type { Traffic } from "../../kernel/index.ts";
-import type { RemoteNode } from "../desired.ts";
+import type { Traffic } from "../../../kernel/index.ts";
+import type { RemoteNode } from "../../../overlay/index.ts";
 import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 

@@ -12,13 +12,19 @@ import {
   hostCidr,
   type Ip,
   ipAdd,
-} from "../../base/addr/index.ts";
-import { backendOf, isSourceEncrypted, needsWireguard } from "../backends/index.ts";
-import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
-import { pathKey } from "../path/path-key.ts";
-import { probeBytesMax } from "../path/probe-marks.ts";
-import { fabricMtu, mtuMin, vxlanOverheadBytes } from "../underlay.ts";
-import { wireguardOverheadBytes } from "../wireguard/index.ts";
+} from "../../../base/addr/index.ts";
+import type { FabricNetwork, NodeDesired, RemoteNode } from "../../../overlay/index.ts";
+import {
+  backendOf,
+  fabricMtu,
+  isSourceEncrypted,
+  mtuMin,
+  needsWireguard,
+  pathKey,
+  probeBytesMax,
+  vxlanOverheadBytes,
+  wireguardOverheadBytes,
+} from "../../../overlay/index.ts";
 
 export interface MonitoredFabric extends Pick<NodeDesired, "self" | "networks" | "remotes"> {
   /** Direct paths that `auto` uses, with keys from `pathKey`. */

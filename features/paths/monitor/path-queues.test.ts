@@ -1,6 +1,6 @@
 /** The cost of the monitor, and how soon it names a path in a large fabric. */
 import { describe, expect, test } from "vitest";
-import { addressOf, node, Rig, refuse } from "../../test/fakes/monitor-rig.ts";
+import { addressOf, node, Rig, refuse } from "../../../test/fakes/monitor-rig.ts";
 import { monitorLimits } from "./limits.ts";
 
 const { missedIntervalsMax, busyPathsMax, suspectProbesMax, idleBytesPerInterval, idlePathsMax } =

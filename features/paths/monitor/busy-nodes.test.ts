@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 

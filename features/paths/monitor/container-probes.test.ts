@@ -1,9 +1,9 @@
 /** The container probes of one node, on a host in memory. */
 import { expect, test } from "vitest";
-import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import type { Sighting, SynSegment } from "../../kernel/index.ts";
-import { containerProbeMarks } from "../path/probe-marks.ts";
+import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { Sighting, SynSegment } from "../../../kernel/index.ts";
+import { containerProbeMarks } from "../../../overlay/path/probe-marks.ts";
 import { ContainerProbes } from "./container-probes.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";

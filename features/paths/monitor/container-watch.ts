@@ -1,6 +1,6 @@
 /** Owns the link of the container probes, chooses the containers whose addresses they use, and looks for a diverting rule. */
-import { type Cidr, cidrContains, cidrPrefix, familyOf } from "../../base/addr/index.ts";
-import { isFabricError } from "../../base/errors/index.ts";
+import { type Cidr, cidrContains, cidrPrefix, familyOf } from "../../../base/addr/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import {
   applyAll,
   type Kernel,
@@ -10,12 +10,16 @@ import {
   type ProbeLink,
   type SynSocket,
   scopeHost,
-} from "../../kernel/index.ts";
-import type { NodeDesired } from "../desired.ts";
-import { loose, putSetting } from "../endpoint/settings.ts";
-import { gateway4, routeProtocol } from "../entry/ownership.ts";
-import { entryOperation } from "../entry/table-entry.ts";
-import { containerProbeMarks } from "../path/probe-marks.ts";
+} from "../../../kernel/index.ts";
+import type { NodeDesired } from "../../../overlay/index.ts";
+import {
+  containerProbeMarks,
+  entryOperation,
+  gateway4,
+  loose,
+  putSetting,
+  routeProtocol,
+} from "../../../overlay/index.ts";
 import { ContainerProbes, type LostProbe, type ProbedContainer } from "./container-probes.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";

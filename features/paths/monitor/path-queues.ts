@@ -12,8 +12,8 @@
  * Cost per interval, whatever the size of the fabric: `idleBytesPerInterval` on an idle node, at most `busyPathsMax` more probes
  * with traffic, and about `suspectProbesMax` more at the beginning of an outage.
  */
-import type { BudgetSource } from "../path/probe-budget.ts";
-import { ProbeSchedule, relayedRestFactor, restFactor, toEnd } from "../path/probe-schedule.ts";
+import type { BudgetSource } from "../../../overlay/index.ts";
+import { ProbeSchedule, relayedRestFactor, restFactor, toEnd } from "../../../overlay/index.ts";
 import { monitorLimits } from "./limits.ts";
 import type { MonitoredPath } from "./monitored-paths.ts";
 import { smallProbeBytes } from "./path-check.ts";

@@ -27,6 +27,7 @@ export {
   isFiltered,
   parseApiAddress,
 } from "./client/client.ts";
+export { flowNotes, flowsFollowMs } from "./client/flow-notes.ts";
 export { readCatalogService } from "./consul/body/catalog-body.ts";
 export { locatedError } from "./consul/body/definition-error.ts";
 export type { DefinitionFile, FileDefinition } from "./consul/body/definition-file.ts";

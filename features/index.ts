@@ -18,6 +18,16 @@ export type { PeerRoutes } from "./peers/peer.ts";
 export { type PeerDns, printPeerFile } from "./peers/peer-file.ts";
 export type { Confirmed, PeerChange } from "./peers/server/directory.ts";
 export type { ShownPeer } from "./peers/shown-peer.ts";
+export { Observation } from "./policy/suggest/observation.ts";
+export { judgeBy } from "./policy/suggest/replay.ts";
+export {
+  type Choice,
+  isChosen,
+  type SuggestedPolicy,
+  suggestPolicies,
+} from "./policy/suggest/suggest-policies.ts";
+export { suggestionYaml } from "./policy/suggest/suggestion-yaml.ts";
+export { unwatchedJobs } from "./policy/suggest/unwatched-jobs.ts";
 export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
 export { assertJournalFound, planPurge, purge } from "./purge.ts";
 export type { ShownRoute } from "./routes/server/shown-route.ts";

@@ -86,10 +86,23 @@ export {
 export type { HostState, HostStateJournal } from "./host/host-state.ts";
 export { dnsPort } from "./nft/denied.ts";
 export { isGuestPort } from "./nft/host-facts.ts";
-export { fixedRefusals, refusalCountsSet, refusalLogGroup, refuse } from "./nft/refusals.ts";
+export {
+  fixedRefusals,
+  rateSet,
+  refusalChainsText,
+  refusalCountsSet,
+  refusalLogGroup,
+  refusalMark,
+  refusalRecording,
+  refuse,
+  refuseText,
+  sampleRate,
+  samplingLimits,
+} from "./nft/refusals.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/source-drops.ts";
 export type { NftObject } from "./nft/syntax.ts";
 export * as nftSyntax from "./nft/syntax.ts";
+export { tunnelLinks } from "./nft/syntax.ts";
 export { foreignSourceChain } from "./nft/tenant-machines.ts";
 export { kernelHasIpv6 } from "./observed/kernel-entries.ts";
 export type { DemandSource } from "./path/path-demand.ts";
@@ -107,9 +120,6 @@ export {
 } from "./path/probe-marks.ts";
 export { ProbeSchedule, relayedRestFactor, restFactor, toEnd } from "./path/probe-schedule.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
-export { unsampledAuditMark } from "./policy/audit-recording.ts";
-export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./policy/filter-input.ts";
-export { PolicyFilter } from "./policy/policy-filter.ts";
 export type { KernelFailure } from "./problem.ts";
 export { problemOf } from "./problem.ts";
 export {

@@ -43,7 +43,7 @@ const exceptions = {
     "api/consul/snapshot/snapshot.test.ts",
     "cli/declaration/as-written.test.ts",
     "cli/lock/key-lock.test.ts",
-    "cli/suggest/suggest-policies.test.ts",
+    "features/policy/suggest/suggest-policies.test.ts",
     "control/control.test.ts",
     "control/trust/authority.test.ts",
     "control/trust/enrollment.test.ts",
@@ -81,7 +81,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
     "test/chaos/simulation/simulation.test.ts",
   ],
   timed: [
-    "overlay/policy/filter-under-load.test.ts",
+    "features/policy/kernel/filter-under-load.test.ts",
     "test/e2e/tables.test.ts",
     "overlay/service-addresses/balancer-under-load.test.ts",
     "test/e2e/tenants.test.ts",

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Flow } from "../../api/index.ts";
-import { FlowLines, notesOf } from "./flows.ts";
+import { flowNotes } from "../../api/index.ts";
+import { FlowLines } from "./flows.ts";
 
 const flow: Flow = {
   atMs: new Date(2026, 0, 1, 9, 14, 2).getTime(),
@@ -47,7 +48,7 @@ test("an audited flow differs from a refused one, and a looked-up name stays tex
 test("nodes that are missing for the same reason are one note", () => {
   const unobserved = [..."abcdefg"].map((node) => ({ node, reason: "no answer" }));
   expect(
-    notesOf({ flows: [], omitted: 0, refusals: [], unobserved, incomplete: [], unaskedNodes: 1 }),
+    flowNotes({ flows: [], omitted: 0, refusals: [], unobserved, incomplete: [], unaskedNodes: 1 }),
   ).toEqual([
     "not observed: a, b, c, d, e and 2 other nodes: no answer",
     "not asked: 1 node; choose one with --node",

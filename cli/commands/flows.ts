@@ -1,9 +1,17 @@
 /** `heddle flows`: one line per flow on standard output, and on standard error everything that was not observed. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ApiClient, type Flow, type FlowEnd, type Flows, flowsShownMax } from "../../api/index.ts";
+import {
+  type ApiClient,
+  type Flow,
+  type FlowEnd,
+  type Flows,
+  flowNotes,
+  flowsFollowMs,
+  flowsShownMax,
+} from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printable, printableJson } from "../../base/files/index.ts";
-import { count, formatNumber } from "../../base/text/index.ts";
+import { formatNumber } from "../../base/text/index.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
@@ -19,11 +27,8 @@ export interface FlowsOptions extends RemoteOptions, Partial<Record<(typeof filt
   readonly limit: string;
 }
 
-export const followIntervalMs = 1000;
 /** A longer cell, such as an invented DNS name, shifts only its own line. */
 const columnCharsMax = 100;
-/** Nodes that one note names. */
-const namedNodesMax = 5;
 
 export async function flows(options: FlowsOptions): Promise<void> {
   const client = connect(options);
@@ -39,7 +44,7 @@ export async function flows(options: FlowsOptions): Promise<void> {
   const kind = options.audit ? "audited" : filter["verdict"];
   const nothing = `no ${kind ? `${kind} ` : ""}flows${matching}`;
   print(options, recent, () => new FlowLines().of(recent.flows).join("\n") || nothing);
-  if (!options.json) for (const note of notesOf(recent)) warn(note);
+  if (!options.json) for (const note of flowNotes(recent)) warn(note);
 }
 
 export function readFlows(client: ApiClient, query: Readonly<Record<string, string>>): Promise<Flows> {
@@ -59,7 +64,7 @@ async function follow(
   const show = (found: Flows) => {
     for (const line of json ? found.flows.map(printableJson) : lines.of(found.flows))
       process.stdout.write(`${line}\n`);
-    const notes = notesOf(found);
+    const notes = flowNotes(found);
     for (const note of notes) if (!noted.includes(note)) warn(note);
     noted = notes;
     cursor = found.cursor ?? "";
@@ -71,7 +76,7 @@ async function follow(
   });
   show(first);
   while (isRead) {
-    await sleep(followIntervalMs);
+    await sleep(flowsFollowMs);
     await next(cursor).then(show, (error: unknown) => {
       if (!isFailing) reportError(error, json);
       isFailing = true;
@@ -158,22 +163,6 @@ function endText({ kind, address, node, container, service, names: [lookedUp] = 
   const name = kind === "node" ? `node ${node}` : (container ?? lookedUp);
   const names = [name, service === undefined || service === name ? undefined : `[${service}]`];
   return [...names, address].filter(Boolean).join(" ");
-}
-
-export function notesOf({ omitted, unobserved, incomplete, unaskedNodes }: Flows): readonly string[] {
-  const byReason = (what: string, notes: Flows["unobserved"]) =>
-    [...Map.groupBy(notes, ({ reason }) => reason)].map(([reason, same]) => {
-      const named = same.slice(0, namedNodesMax).map(({ node }) => node);
-      const more =
-        same.length > named.length ? ` and ${count(same.length - named.length, "other node")}` : "";
-      return `${what}: ${named.join(", ")}${more}: ${reason}`;
-    });
-  return [
-    ...byReason("not observed", unobserved),
-    ...byReason("partly observed", incomplete),
-    ...(unaskedNodes > 0 ? [`not asked: ${count(unaskedNodes, "node")}; choose one with --node`] : []),
-    ...(omitted > 0 ? ["more flows exist than are shown; add a filter, or raise --limit"] : []),
-  ];
 }
 
 function warn(note: string): void {

@@ -3,16 +3,21 @@ import type { ApiClient } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count, formatAge } from "../../base/text/index.ts";
+import {
+  type Choice,
+  isChosen,
+  judgeBy,
+  Observation,
+  type SuggestedPolicy,
+  suggestionYaml,
+  suggestPolicies,
+  unwatchedJobs,
+} from "../../features/index.ts";
 import { isLabelKey, isLabelValue, type ListedPolicy, policyOf } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { keyValues } from "../key-values.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
-import { Observation } from "../suggest/observation.ts";
-import { judgeBy } from "../suggest/replay.ts";
-import { type Choice, isChosen, type SuggestedPolicy, suggestPolicies } from "../suggest/suggest-policies.ts";
-import { suggestionYaml } from "../suggest/suggestion-yaml.ts";
-import { unwatchedJobs } from "../suggest/unwatched-jobs.ts";
 import { readFlows } from "./flows.ts";
 import { nameOf, policiesPath, warn } from "./policy.ts";
 

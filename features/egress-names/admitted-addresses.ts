@@ -8,8 +8,8 @@
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { detach } from "../../base/defects/index.ts";
-import type { PolicyFilter } from "../../overlay/index.ts";
 import { matchesDomainName } from "../../policy/index.ts";
+import type { PolicyFilter } from "../policy/kernel/policy-filter.ts";
 import { egressNameLimits } from "./limits.ts";
 import type { LookupFile } from "./lookup-file.ts";
 import type { LookupHistory } from "./lookup-history.ts";

@@ -4,7 +4,6 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
-import type { PolicyEndpoint } from "../../overlay/index.ts";
 import {
   domainPatternsOf,
   isOfCluster,
@@ -13,6 +12,7 @@ import {
   usesDomainNames,
 } from "../../policy/index.ts";
 import type { NodePolicies } from "../policy/agent/node-policies.ts";
+import type { PolicyEndpoint } from "../policy/kernel/filter-input.ts";
 
 export interface ClientEndpoint {
   readonly endpoint: PolicyEndpoint;

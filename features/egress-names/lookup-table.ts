@@ -8,7 +8,7 @@
  * own oldest, so a name that rotates through many addresses does not push the others out.
  */
 import type { Ip } from "../../base/addr/index.ts";
-import type { LearnedAddress } from "../../overlay/index.ts";
+import type { LearnedAddress } from "../policy/kernel/filter-input.ts";
 
 /** One address of an answer, for the container's address of the same family. */
 export type Lookup<To extends string = Ip> = Omit<LearnedAddress, "destination"> & {

@@ -6,8 +6,9 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { type Ip, ipAdd, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import type { FilterInput, PolicyEndpoint } from "../../features/policy/kernel/filter-input.ts";
+import { PolicyFilter } from "../../features/policy/kernel/policy-filter.ts";
 import { openKernel } from "../../kernel/index.ts";
-import { type FilterInput, type PolicyEndpoint, PolicyFilter } from "../../overlay/index.ts";
 import {
   type LabelSelector,
   labelSelector,

@@ -12,6 +12,8 @@ import { redirectTable } from "../../features/consul-move/agent/redirect-table.t
 import { ownDnsTable } from "../../features/docker/own-dns/table.ts";
 import { offerTable } from "../../features/fast-path/kernel/table.ts";
 import { routerFilter } from "../../features/peers/agent/router-filter.ts";
+import { FilterDesigner } from "../../features/policy/kernel/design-filter.ts";
+import { filterTables } from "../../features/policy/kernel/filter-parts.ts";
 import { readFilters } from "../../host/firewalls/filter/read-filters.ts";
 import { readUnknownRules, systemHost } from "../../host/index.ts";
 import { openKernel } from "../../kernel/index.ts";
@@ -20,8 +22,6 @@ import { endedTable } from "../../overlay/flows/ended-table.ts";
 import { coreTables, type FabricNetwork, type Table, TableKeeper, tablePath } from "../../overlay/index.ts";
 import { nodeTable } from "../../overlay/nft/ruleset.ts";
 import { frameTable } from "../../overlay/nft/segment.ts";
-import { FilterDesigner } from "../../overlay/policy/design-filter.ts";
-import { filterTables } from "../../overlay/policy/filter-parts.ts";
 import { serviceElements } from "../../overlay/service-addresses/elements.ts";
 import { balancingTables } from "../../overlay/service-addresses/table.ts";
 import { jsonNotation, tablesOf } from "../../overlay/tables/json-notation.ts";

@@ -1,12 +1,9 @@
 /** The members of a `FilterRig` for tests of network policies, and the packets that the reference implementation expects. */
 import { type Family, parseCidr, parseIp } from "../../base/addr/index.ts";
+import type { FilterInput, LearnedAddress } from "../../features/policy/kernel/filter-input.ts";
+import type { PolicyFilter } from "../../features/policy/kernel/policy-filter.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import {
-  type FilterInput,
-  type LearnedAddress,
-  type PolicyFilter,
-  refusalCountsSet,
-} from "../../overlay/index.ts";
+import { refusalCountsSet } from "../../overlay/index.ts";
 import {
   decide,
   decideAudit,

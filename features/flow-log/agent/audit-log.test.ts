@@ -1,7 +1,7 @@
 /** Audit records of two nodes behind one collector. test/long/policy-suggest.test.ts has real packets. */
 import { describe, expect, test } from "vitest";
-import { unsampledAuditMark } from "../../../overlay/index.ts";
 import { auditMarks, db, dbPolicy, fabric, guest, tcp, web } from "../../../test/fakes/flow-logs.ts";
+import { unsampledAuditMark } from "../../policy/kernel/audit-recording.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 
 describe("a flow that audit policies would refuse", () => {

@@ -1,7 +1,7 @@
 /** The names and labels of this node's containers, also of those that have ended: a refused job is often gone before anybody looks. */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import type { PolicyEndpoint } from "../../../overlay/index.ts";
+import type { PolicyEndpoint } from "../../policy/kernel/filter-input.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import type { PortRange } from "./port-range.ts";
 

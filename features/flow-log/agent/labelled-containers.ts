@@ -1,7 +1,7 @@
 /** Lists this node's containers with their stable labels and their lookups, for `heddle policy suggest`. Those with unknown labels are left out. */
 import type { LabelledContainer } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
-import type { PolicyEndpoint } from "../../../overlay/index.ts";
+import type { PolicyEndpoint } from "../../policy/kernel/filter-input.ts";
 import { flowLogLimits } from "../collector/limits.ts";
 import type { FlowsQuestion } from "../collector/questions.ts";
 import type { ContainerHistory } from "./container-history.ts";

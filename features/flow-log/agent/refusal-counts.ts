@@ -4,7 +4,8 @@
  */
 import type { RefusalCount } from "../../../api/index.ts";
 import type { NftCounts, Traffic } from "../../../kernel/index.ts";
-import { type DeclaredTable, refusalCountsSet, unsampledAuditMark } from "../../../overlay/index.ts";
+import { type DeclaredTable, refusalCountsSet } from "../../../overlay/index.ts";
+import { unsampledAuditMark } from "../../policy/kernel/audit-recording.ts";
 import type { Refusal } from "./flow-table.ts";
 
 export interface Counts {

@@ -1,6 +1,6 @@
 /**
  * Policies of layer-2 networks need br_netfilter. Its settings affect every bridge of the host, so Heddle does not change
- * them. Without them, restricted containers are closed within their segment (overlay/policy/segment-parts.ts).
+ * them. Without them, restricted containers are closed within their segment (features/policy/kernel/segment-parts.ts).
  */
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";

@@ -3,7 +3,6 @@
  * on another node is known by the groups to which it belongs. An instance serves one moment: it keeps what it has read.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import {
   decide,
   egressPortsOf,
@@ -13,6 +12,7 @@ import {
   portGroupId,
   selects,
 } from "../../../policy/index.ts";
+import type { PolicyEndpoint } from "../kernel/filter-input.ts";
 import type { DecisionFacts } from "./node-policies.ts";
 
 type Facts = Pick<DecisionFacts, "policies" | "endpoints" | "remoteMembers" | "remotePorts" | "namesOf">;

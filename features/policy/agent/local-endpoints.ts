@@ -2,15 +2,11 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { Dataplane } from "../../../daemon/agent/index.ts";
-import {
-  type EndpointSpec,
-  hasSegment,
-  hostInterfaceName,
-  type PolicyEndpoint,
-} from "../../../overlay/index.ts";
+import { type EndpointSpec, hasSegment, hostInterfaceName } from "../../../overlay/index.ts";
 import type { AttachRequest, DockerLabels, Endpoint } from "../../../plugins/index.ts";
 import { nodeLabels, nodesNetwork } from "../../../policy/index.ts";
 import { policyClusterKey } from "../../../registry/index.ts";
+import type { PolicyEndpoint } from "../kernel/filter-input.ts";
 import type { NodePods } from "./node-pods.ts";
 
 export interface LocalEndpointsOptions {

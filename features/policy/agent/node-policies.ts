@@ -16,19 +16,13 @@ import type { Dataplane } from "../../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../../daemon/process/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import {
-  type EndpointSpec,
-  type FilterInput,
-  hasSegment,
-  type KernelFailure,
-  type LearnedAddress,
-  type PolicyEndpoint,
-  PolicyFilter,
-} from "../../../overlay/index.ts";
+import { type EndpointSpec, hasSegment, type KernelFailure } from "../../../overlay/index.ts";
 import type { AttachRequest, DockerLabels } from "../../../plugins/index.ts";
 import { GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
 import { clusterPoliciesPrefix, networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
 import { levelKey } from "../../../store/index.ts";
+import type { FilterInput, LearnedAddress, PolicyEndpoint } from "../kernel/filter-input.ts";
+import { PolicyFilter } from "../kernel/policy-filter.ts";
 import { awaitMembers } from "./await-members.ts";
 import { type FabricPolicies, readFabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";

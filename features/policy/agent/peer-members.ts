@@ -7,9 +7,9 @@
 import { cidrContains, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { ServiceViewItem } from "../../../control/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
-import type { PortMember } from "../../../overlay/index.ts";
 import { isGroupNetwork, type PeerGroup, selectsNodes } from "../../../policy/index.ts";
 import { isInternal } from "../../../registry/index.ts";
+import type { PortMember } from "../kernel/filter-input.ts";
 import { GroupView, type GroupViewOptions } from "./group-view.ts";
 import type { LackingNodes } from "./policy-component.ts";
 

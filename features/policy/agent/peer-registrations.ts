@@ -15,7 +15,6 @@ import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import type { ControlClient } from "../../../control/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
-import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { GroupIndex, groupIdsOf, groupsDigest, type NetworkPolicy, type Pod } from "../../../policy/index.ts";
 import {
   evaluatedGroups,
@@ -23,6 +22,7 @@ import {
   peerGroupService,
   type ServiceRecord,
 } from "../../../registry/index.ts";
+import type { PolicyEndpoint } from "../kernel/filter-input.ts";
 import { policyChangeLimits } from "./limits.ts";
 
 export interface PeerRegistrationsOptions {

@@ -9,7 +9,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
-import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import {
   groupIdsOf,
   labelSetsOf,
@@ -19,6 +18,7 @@ import {
   scopeOf,
   selects,
 } from "../../../policy/index.ts";
+import type { PolicyEndpoint } from "../kernel/filter-input.ts";
 import type { FabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";
 

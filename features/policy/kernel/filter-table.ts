@@ -1,0 +1,78 @@
+/**
+ * The contents of the nftables table `inet heddle_policy`, as data that can be compared:
+ *
+ * - Two base chains on `forward`: `egress` decides by the source, then `ingress` by the destination. An accept in the
+ *   first does not skip the second.
+ * - Two sets let endpoints reach themselves.
+ * - Four verdict maps lead from the address of an endpoint of this node to its chain.
+ * - One chain for all endpoints that the same policies select. It tries the rules of each policy, then refuses.
+ * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
+ *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
+ * - Two more sets contain the named ports of pods, as triples of an address, a port and the number of a selection.
+ * - Two more contain the addresses that endpoints have learned from DNS, with timeouts (learned-sets.ts).
+ * - While a policy limits queries, a base chain on `input` and two maps keep its endpoints from the node's other resolvers.
+ *
+ * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
+ */
+import type { Cidr, Ip } from "../../../base/addr/index.ts";
+
+export type Direction = "ingress" | "egress";
+export const directions: readonly Direction[] = ["egress", "ingress"];
+
+export interface DirectionTable {
+  /** Endpoint of this node → its chain; `open` for one that no policy selects. */
+  readonly verdicts: ReadonlyMap<Ip, string>;
+  /** Pools of the routed networks with a policy: an endpoint there without a verdict is closed. */
+  readonly guarded: ReadonlySet<Cidr>;
+}
+
+/** A container's port of a bridge, with its chain per direction. */
+export interface SegmentPort extends Readonly<Record<Direction, string>> {
+  readonly name: string;
+  /** From 1; the same as long as the port exists. */
+  readonly number: number;
+  readonly ips: readonly Ip[];
+  /** It may send only from its own addresses. False if only policies in audit mode concern it. */
+  readonly isGuarded: boolean;
+}
+
+/** The layer-2 networks that have a policy and a container on this node: see segment-parts.ts. */
+export interface SegmentTable {
+  /** Those of the networks with a guarded port. */
+  readonly pools: readonly Cidr[];
+  readonly ports: readonly SegmentPort[];
+}
+
+/** The policies that select an endpoint. None of them allows a packet that reaches the end of its chain. */
+export interface PolicyRefusal {
+  readonly direction: Direction;
+  /** `SCOPE/NAME`, sorted. */
+  readonly policies: readonly string[];
+  /** The policies are in audit mode, so the packet was accepted. */
+  readonly isAudit?: true;
+}
+
+/** The DNS names of one rule. */
+export interface NameSelection {
+  readonly number: number;
+  readonly patterns: readonly string[];
+}
+
+export type Members = ReadonlyMap<number, ReadonlySet<string>>;
+
+export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
+  readonly chains: ReadonlyMap<string, readonly string[]>;
+  /** By the mark of the refused packets (nft/refusals.ts). */
+  readonly refusals: ReadonlyMap<number, PolicyRefusal>;
+  /** Addresses by the number of their selection. */
+  readonly peers: Members;
+  /** `ADDRESS . PORT` by the number of their selection. */
+  readonly ports: Members;
+  /** The rules by name that apply to each address of an endpoint. */
+  readonly named: ReadonlyMap<Ip, readonly NameSelection[]>;
+  /** Endpoint whose queries are limited → its chain for queries to other resolvers of the node. */
+  readonly resolvers: ReadonlyMap<Ip, string>;
+  readonly segments?: SegmentTable;
+}
+
+export const open = "";

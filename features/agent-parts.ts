@@ -41,7 +41,7 @@ import { bgpPart } from "./bgp/agent/part.ts";
 import { closedDefaultsPart } from "./closed-defaults/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
 import { flowsPart } from "./conntrack/part.ts";
-import { conntrackRoomPart } from "./conntrack-room/part.ts";
+import { conntrackRoomPart } from "./conntrack/room/part.ts";
 import { consulMovePart } from "./consul-move/agent/part.ts";
 import { containerRoutesPart } from "./container-routes/part.ts";
 import { enginePart } from "./docker/engine-part.ts";

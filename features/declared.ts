@@ -1,7 +1,6 @@
 /** The list of the features' declarations. Every command loads it, so a `declared.ts` imports only from `base`. */
 export { declared as bgp } from "./bgp/declared.ts";
 export { declared as conntrack } from "./conntrack/declared.ts";
-export { declared as conntrackRoom } from "./conntrack-room/declared.ts";
 export { declared as consulMove } from "./consul-move/declared.ts";
 export { declared as docker } from "./docker/declared.ts";
 export { declared as egressNames } from "./egress-names/declared.ts";

@@ -70,25 +70,15 @@ export {
 } from "./entry/ownership.ts";
 export type { TableEntry } from "./entry/table-entry.ts";
 export { entryOperation } from "./entry/table-entry.ts";
-export {
-  type CrowdedKind,
-  type CrowdedTable,
-  type FabricAddresses,
-  FlowSweeper,
-  type GapCloser,
-  loadCrowdedTable,
-  loadFloorRefusal,
-  loadGapCloser,
-  type Opening,
-  purgeFlows,
-  type RemoteRelease,
-} from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/host-state.ts";
 export { dnsPort } from "./nft/denied.ts";
+export { leaseElements } from "./nft/fence.ts";
+export { dnsPorts, type FloorFacts, floorRefusal, networkOf } from "./nft/floor-refusal.ts";
 export { isGuestPort } from "./nft/host-facts.ts";
 export {
   fixedRefusals,
   rateSet,
+  recordChain,
   refusalChainsText,
   refusalCountsSet,
   refusalLogGroup,
@@ -120,6 +110,7 @@ export {
 } from "./path/probe-marks.ts";
 export { ProbeSchedule, relayedRestFactor, restFactor, toEnd } from "./path/probe-schedule.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries.ts";
+export { readServiceRanges } from "./plan/service-routes.ts";
 export type { KernelFailure } from "./problem.ts";
 export { problemOf } from "./problem.ts";
 export {
@@ -133,10 +124,9 @@ export {
 export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
-export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
+export type { BalancerChange, NetworkTargets, ServiceAddress, ServiceTarget } from "./service-address.ts";
+export { type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
 export { readServiceTargets } from "./service-addresses/read-targets.ts";
-export type { NetworkTargets, ServiceAddress, ServiceTarget } from "./service-addresses/service-address.ts";
-export { readServiceRanges } from "./service-addresses/service-routes.ts";
 export * from "./tables/index.ts";
 export type { Tables } from "./underlay.ts";
 export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
@@ -168,3 +158,5 @@ export {
   wireguardPrefix,
 } from "./wireguard/index.ts";
 export { wireguardOverheadBytes } from "./wireguard/link.ts";
+
+export const loadFloorRefusal = async () => (await import("./nft/floor-refusal.ts")).floorRefusal;

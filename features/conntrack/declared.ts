@@ -19,5 +19,9 @@ export const declared = {
   problems: {
     /** Tracked connections that should have ended cannot be deleted. */
     "flows-not-ended": { effect: "connections that a policy no longer allows may stay open" },
+    /** The connection tracking table is nearly full. */
+    "conntrack-filling": { isForDoctor: true },
+    /** A network fills the connection tracking table, so the node refuses its new connections. */
+    "conntrack-refusing": { isForDoctor: true, forOwner: {} },
   } satisfies ProblemDeclarations,
 };

@@ -6,9 +6,10 @@
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { agentPart, dataplanePart } from "../../daemon/agent/index.ts";
-import { type GapCloser, hasTable, loadGapCloser, type NodeDesired } from "../../overlay/index.ts";
+import { hasTable, type NodeDesired } from "../../overlay/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { declared } from "./declared.ts";
+import { type GapCloser, loadGapCloser } from "./kernel/index.ts";
 
 export const gapPart = agentPart({
   name: "flows after a repair",

@@ -19,9 +19,10 @@ import {
   nodePart,
 } from "../../daemon/agent/index.ts";
 import { storeLeaseJournal } from "../../ipam/index.ts";
-import { FlowSweeper, purgeFlows, type RemoteRelease, readServiceRanges } from "../../overlay/index.ts";
+import { readServiceRanges } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import { policyPart } from "../policy/agent/part.ts";
+import { FlowSweeper, purgeFlows, type RemoteRelease } from "./kernel/index.ts";
 import { ReleaseLog, releasedAddresses } from "./release-log.ts";
 import { RemoteReleases } from "./remote-releases.ts";
 

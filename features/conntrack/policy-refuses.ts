@@ -1,11 +1,12 @@
 /** Asks the network policies of this node about the flows that a search finds after a repair of the rules. */
 import type { Ip } from "../../base/addr/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
-import { isGateway, type Opening } from "../../overlay/index.ts";
+import { isGateway } from "../../overlay/index.ts";
 import { domainPatternsOf } from "../../policy/index.ts";
 import { LocalDecisions } from "../policy/agent/local-decisions.ts";
 import type { DecisionFacts } from "../policy/agent/node-policies.ts";
 import { AddressIndex } from "./address-index.ts";
+import type { Opening } from "./kernel/index.ts";
 
 /** Distinct first packets whose decisions one search keeps. */
 const decisionsKeptMax = 65_536;

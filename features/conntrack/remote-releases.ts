@@ -10,7 +10,7 @@
  */
 import { type Cidr, cidrContains, hostCidr } from "../../base/addr/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
-import type { RemoteRelease } from "../../overlay/index.ts";
+import type { RemoteRelease } from "./kernel/index.ts";
 import { type PublishedLog, releasedAddresses, releaseLimits } from "./release-log.ts";
 
 type Prefixes = FabricView["prefixes"];

@@ -4,7 +4,7 @@ import type { Advice } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import { dropOf, type HostView, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
-import { conntrackFinding, readTableSize } from "../conntrack-room/problems.ts";
+import { conntrackFinding, readTableSize } from "../conntrack/room/problems.ts";
 import { nodeEnd } from "./ends.ts";
 import type { FirewallFinding, PathFacts, SideFacts, TraceEnd } from "./facts.ts";
 

@@ -11,7 +11,7 @@ import {
 import { systemHost } from "../../host/index.ts";
 import type { NodeDesired } from "../../overlay/index.ts";
 import { bgpPart } from "../bgp/agent/part.ts";
-import { conntrackRoomPart } from "../conntrack-room/part.ts";
+import { conntrackRoomPart } from "../conntrack/room/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";

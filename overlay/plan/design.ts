@@ -4,7 +4,7 @@
  * - the rules that keep traffic of each pool inside the fabric, on hosts that need them (overlay/pool-guard.ts)
  * - the rules that keep tenants apart without nftables (flush-guard.ts)
  * - the gateway address on loopback for the DNS listener
- * - a route to the service addresses (overlay/service-addresses/service-routes.ts)
+ * - a route to the service addresses (overlay/plan/service-routes.ts)
  * - the path to each remote block (remote-entries.ts)
  * - the blocks that are announced to BGP peers (announced-entries.ts)
  *
@@ -31,13 +31,13 @@ import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import type { TablesObserved } from "../observed/observed.ts";
 import { type PoolGuard, poolGuards } from "../pool-guard.ts";
 import type { KernelFailure } from "../problem.ts";
-import { serviceRoutes } from "../service-addresses/service-routes.ts";
 import { underlayLinks } from "../underlay.ts";
 import { announcedEntries } from "./announced-entries.ts";
 import { flushGuardEntries } from "./flush-guard.ts";
 import { loopbackRoutes } from "./loopback-routes.ts";
 import { poolEntries } from "./pool-entries.ts";
 import { designRemotes, type RemoteEntries } from "./remote-entries.ts";
+import { serviceRoutes } from "./service-routes.ts";
 
 export interface Design extends RemoteEntries {
   readonly entries: EntryTable;

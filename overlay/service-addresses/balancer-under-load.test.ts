@@ -5,8 +5,8 @@ import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
+import type { ServiceTarget } from "../service-address.ts";
 import { ServiceBalancer } from "./balancer.ts";
-import type { ServiceTarget } from "./service-address.ts";
 
 requireSandbox();
 

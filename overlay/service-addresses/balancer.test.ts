@@ -10,8 +10,8 @@ import { endpointSpec, localNode } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
+import type { ServiceAddress, ServiceTarget } from "../service-address.ts";
 import { ServiceBalancer } from "./balancer.ts";
-import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 
 requireSandbox();
 

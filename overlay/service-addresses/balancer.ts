@@ -8,14 +8,13 @@
  * while it restarts. A failure remains in `status` until a retry succeeds.
  */
 
-import type { Cidr } from "../../base/addr/index.ts";
 import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
 import { withFix } from "../../base/errors/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
+import type { BalancerChange, ServiceAddress } from "../service-address.ts";
 import { TableKeeper, type TableKernel } from "../tables/index.ts";
 import { declared } from "./declared.ts";
 import { type ServiceElements, serviceElements } from "./elements.ts";
-import type { ServiceAddress } from "./service-address.ts";
 import { type BalancingPlace, balancingTables } from "./table.ts";
 
 /** A service whose object is the same as before has not changed. */
@@ -32,16 +31,6 @@ export interface ServiceBalancerOptions {
   readonly kernel: TableKernel;
   readonly clock: Clock;
   readonly onLoaded?: (change: BalancerChange) => void;
-}
-
-/** A change that the kernel's table has now. */
-export interface BalancerChange {
-  readonly ranges: readonly Cidr[];
-  /** The whole table was written, so `services` has all services. */
-  readonly isWhole: boolean;
-  /** The previous form of the services that changed or disappeared. */
-  readonly removed: readonly ServiceAddress[];
-  readonly services: readonly ServiceAddress[];
 }
 
 /** State of the kernel's table after a successful change. */

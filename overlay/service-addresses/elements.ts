@@ -4,7 +4,7 @@
  * change of its elements.
  */
 import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
+import type { ServiceAddress, ServiceTarget } from "../service-address.ts";
 import { hashedSlots, weightedSlots } from "./slots.ts";
 
 /** They exist only while the node has a public address. */

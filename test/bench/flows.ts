@@ -5,8 +5,8 @@
 import { createSocket } from "node:dgram";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { FlowSweeper } from "../../features/conntrack/kernel/index.ts";
 import { openKernel } from "../../kernel/index.ts";
-import { FlowSweeper } from "../../overlay/index.ts";
 import { run } from "../lab/command.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 

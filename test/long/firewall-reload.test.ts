@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Flows } from "../../api/index.ts";
-import { gapLimits } from "../../overlay/flows/gap-closer.ts";
+import { gapLimits } from "../../features/conntrack/kernel/gap-closer.ts";
 import { allApplied } from "../lab/barrier.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";

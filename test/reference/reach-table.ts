@@ -5,8 +5,8 @@
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { tenantLabel } from "../../base/tenancy/index.ts";
 import { desiredOf, readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
+import { isolationRefuses } from "../../features/conntrack/kernel/refused-flow.ts";
 import { defineNetwork, ipamKeys, type NetworkSpec } from "../../ipam/index.ts";
-import { isolationRefuses } from "../../overlay/flows/refused-flow.ts";
 import type { FabricSelf } from "../../overlay/index.ts";
 import { nodesPrefix } from "../../registry/index.ts";
 import { levelKey, levels } from "../../store/index.ts";

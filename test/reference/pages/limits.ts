@@ -145,7 +145,7 @@ const sections: readonly Section[] = [
   },
   {
     heading: "features: the conntrack table",
-    folder: "features/conntrack-room/",
+    folder: "features/conntrack/room/",
     names: ["conntrackLimits"],
   },
   { heading: "daemon: the ports of tenants", folder: "daemon/agent/tenants/", names: ["portHoldLimits"] },

@@ -16,14 +16,12 @@ import {
   familyOf,
   hostCidr,
   type Ip,
-} from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
-import { detach } from "../../base/defects/index.ts";
-import type { FlowFilter, Kernel } from "../../kernel/index.ts";
-import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
-import type { BalancerChange } from "../service-addresses/balancer.ts";
-import type { ServiceAddress } from "../service-addresses/service-address.ts";
+} from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
+import type { FlowFilter, Kernel } from "../../../kernel/index.ts";
+import type { BalancerChange, NodeDesired, PublishedPort, ServiceAddress } from "../../../overlay/index.ts";
+import { type KernelFailure, problemOf } from "../../../overlay/index.ts";
 import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translations } from "./stale-flow.ts";
 
 export const flowLimits = {

@@ -1,7 +1,7 @@
 /** The flows that a purge removes. Without this, conntrack would go on translating packets to containers that are gone. */
-import { type Cidr, type Ip, isWithin } from "../../base/addr/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
+import { type Cidr, type Ip, isWithin } from "../../../base/addr/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import { type KernelFailure, problemOf } from "../../../overlay/index.ts";
 import { hasAddress } from "./stale-flow.ts";
 
 /** Deletes all flows of the node's fabric addresses and of service addresses. The rules must be gone already. */

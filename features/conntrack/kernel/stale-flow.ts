@@ -9,10 +9,16 @@
  * Every other flow is kept. Other programs, such as `portmap` and kube-proxy, also translate to containers, so an unknown
  * translation is no reason to delete a flow.
  */
-import { type Cidr, cidrContains, familyOf, type Ip, isLoopback, isWithin } from "../../base/addr/index.ts";
-import type { Flow } from "../../kernel/index.ts";
-import type { PublishedPort } from "../desired.ts";
-import type { ServiceAddress } from "../service-addresses/service-address.ts";
+import {
+  type Cidr,
+  cidrContains,
+  familyOf,
+  type Ip,
+  isLoopback,
+  isWithin,
+} from "../../../base/addr/index.ts";
+import type { Flow } from "../../../kernel/index.ts";
+import type { PublishedPort, ServiceAddress } from "../../../overlay/index.ts";
 
 /** The translations that the kernel's rules apply to a new flow. */
 export interface Translations {

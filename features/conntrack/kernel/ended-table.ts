@@ -5,11 +5,20 @@
  * TCP gets a reset, so that the programs notice. A packet that opens a new connection passes, as does every tracked flow.
  * The table exists only while it has elements.
  */
-import { familyOf, ipToBytes } from "../../base/addr/index.ts";
-import type { Flow, FlowTuple } from "../../kernel/index.ts";
-import { recordChain, refusalChainsText, refusalMark, refusalRecording } from "../nft/refusals.ts";
-import { baseChain, families, namedSet, regularChain, type Table } from "../tables/index.ts";
-import { declared } from "./declared.ts";
+import { familyOf, ipToBytes } from "../../../base/addr/index.ts";
+import type { Flow, FlowTuple } from "../../../kernel/index.ts";
+import {
+  baseChain,
+  families,
+  namedSet,
+  recordChain,
+  refusalChainsText,
+  refusalMark,
+  refusalRecording,
+  regularChain,
+  type Table,
+} from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 
 /** Before the chain `forward` of `inet heddle`, which would drop an invalid segment without a reset. */
 const priority = -160;

@@ -1,5 +1,5 @@
-/** Services with an address of their own: the input of the balancing table. */
-import type { Ip } from "../../base/addr/index.ts";
+/** Services with an address of their own: the input of the balancing table, and of the care for their tracked flows. */
+import type { Cidr, Ip } from "../base/addr/index.ts";
 
 export interface ServiceTarget {
   /** Identifies the instance within its service, on every node alike. */
@@ -34,3 +34,13 @@ export type OutsideClients =
   | { readonly kind: "local"; readonly targets: readonly ServiceTarget[] }
   /** Another program, such as kube-proxy, balances these ports for all clients. */
   | { readonly kind: "passed"; readonly ports: readonly number[] };
+
+/** A change that the kernel's table has now. */
+export interface BalancerChange {
+  readonly ranges: readonly Cidr[];
+  /** The whole table was written, so `services` has all services. */
+  readonly isWhole: boolean;
+  /** The previous form of the services that changed or disappeared. */
+  readonly removed: readonly ServiceAddress[];
+  readonly services: readonly ServiceAddress[];
+}

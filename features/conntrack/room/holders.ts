@@ -4,8 +4,8 @@
  * Only assured entries count, because a full table evicts the others for new connections (`early_drop` in
  * net/netfilter/nf_conntrack_core.c of Linux).
  */
-import type { Ip } from "../../base/addr/index.ts";
-import type { Flow } from "../../kernel/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Flow } from "../../../kernel/index.ts";
 import type { ConnectionKinds } from "./connection-kinds.ts";
 import type { Holder } from "./crowding.ts";
 

@@ -2,12 +2,12 @@
  * The part that lets no network fill the conntrack table, and reports a table that is full. While the table is nearly empty,
  * it reads two numbers per second, and has neither a rule nor further code.
  */
-import { counter, gauge, problemRows } from "../../api/index.ts";
-import { every } from "../../base/clock/index.ts";
-import { agentPart } from "../../daemon/agent/index.ts";
-import { systemHost } from "../../host/index.ts";
-import { hasTable, type NodeDesired } from "../../overlay/index.ts";
-import { declared } from "../conntrack/declared.ts";
+import { counter, gauge, problemRows } from "../../../api/index.ts";
+import { every } from "../../../base/clock/index.ts";
+import { agentPart } from "../../../daemon/agent/index.ts";
+import { systemHost } from "../../../host/index.ts";
+import { hasTable, type NodeDesired } from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 import type { TableGuard } from "./table-guard.ts";
 
 /** The guard starts when the table has this part of its entries, early enough to follow a table that fills in two seconds. */

@@ -8,8 +8,9 @@
  * The connections of nodes have no kind. Only a node itself knows its address in the fabric, which may lie in any network
  * that is neither shared nor a tenant's. In such a network, only the blocks and static addresses of this node count as clients.
  */
-import { cidrContains, cidrFirst, type Ip, PoolIndex } from "../../base/addr/index.ts";
-import type { CrowdedKind, FabricAddresses, FabricNetwork, NodeDesired } from "../../overlay/index.ts";
+import { cidrContains, cidrFirst, type Ip, PoolIndex } from "../../../base/addr/index.ts";
+import type { FabricNetwork, NodeDesired } from "../../../overlay/index.ts";
+import type { CrowdedKind, FabricAddresses } from "../kernel/index.ts";
 
 export interface ConnectionKind extends CrowdedKind {
   readonly id: string;

@@ -9,22 +9,24 @@
  *
  * The fast path needs no knowledge of it, because it never caches the first packet of a flow.
  */
-import { type Cidr, cidrFamily, hostCidr, type Ip, outermostCidrs } from "../../base/addr/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
-import { gateway4 } from "../entry/ownership.ts";
-import { leaseElements } from "../nft/fence.ts";
-import { refusalChainsText, refusalRecording, refuseText } from "../nft/refusals.ts";
-import { containerProbeMarks } from "../path/probe-marks.ts";
+import { type Cidr, cidrFamily, hostCidr, type Ip, outermostCidrs } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import {
   baseChain,
+  containerProbeMarks,
   families,
+  gateway4,
+  leaseElements,
   namedSet,
+  refusalChainsText,
+  refusalRecording,
+  refuseText,
   regularChain,
   type Table,
   TableKeeper,
   type TableKernel,
-} from "../tables/index.ts";
-import { declared } from "./declared.ts";
+} from "../../../overlay/index.ts";
+import { declared } from "../declared.ts";
 
 const { crowded } = declared.tables;
 const timedSet = "renewed";

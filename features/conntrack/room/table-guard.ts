@@ -5,11 +5,11 @@
  * Cost: two small files of /proc per second, and more often while the table grows fast. Only near the limit does each reading
  * also list the first entries of the table. Linux lists them in the order of a keyed hash, so these are a fair sample.
  */
-import { type Clock, Runner } from "../../base/clock/index.ts";
-import type { Advice, Problem } from "../../base/problems/index.ts";
-import type { Log } from "../../daemon/process/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
-import type { CrowdedTable } from "../../overlay/index.ts";
+import { type Clock, Runner } from "../../../base/clock/index.ts";
+import type { Advice, Problem } from "../../../base/problems/index.ts";
+import type { Log } from "../../../daemon/process/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import type { CrowdedTable } from "../kernel/index.ts";
 import { ConnectionKinds, type KindSources } from "./connection-kinds.ts";
 import { type Crowding, headroom, isCrowded, judged, type TableUse, uncrowded } from "./crowding.ts";
 import { holdersOf, type SampledHolder } from "./holders.ts";

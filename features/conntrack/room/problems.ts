@@ -1,8 +1,8 @@
 /** The state of the conntrack table, and the words for its problems. Source: nf_conntrack-sysctl.rst of Linux. */
-import type { Ip } from "../../base/addr/index.ts";
-import type { Advice, Problem } from "../../base/problems/index.ts";
-import { observationLimits } from "../../daemon/process/index.ts";
-import type { HostView } from "../../host/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Advice, Problem } from "../../../base/problems/index.ts";
+import { observationLimits } from "../../../daemon/process/index.ts";
+import type { HostView } from "../../../host/index.ts";
 import type { ConnectionKind } from "./connection-kinds.ts";
 
 const { tableWarningPercent, tableFullPercent } = observationLimits;

@@ -3,8 +3,8 @@ import { type Cidr, cidrContains, type Ip, isWithin } from "../../base/addr/inde
 import type { Flow } from "../../kernel/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { isGateway } from "../entry/ownership.ts";
-import { dnsPort, neverDenied } from "../nft/denied.ts";
-import type { FloorInput } from "../nft/tenant-floor.ts";
+import { dnsPort, neverDenied } from "./denied.ts";
+import type { FloorInput } from "./tenant-floor.ts";
 
 interface Connection {
   readonly protocol: Flow["protocol"];

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import type { Address, Flow } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../../overlay/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import type { Address, Flow } from "../../../kernel/index.ts";
+import type { FabricNetwork } from "../../../overlay/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import type { ConnectionKind, KindSources } from "./connection-kinds.ts";
 import { conntrackFinding } from "./problems.ts";
 import { TableGuard } from "./table-guard.ts";

@@ -8,8 +8,6 @@ export type { RemoteRelease } from "./stale-flow.ts";
 
 export const loadCrowdedTable = async () => (await import("./crowded-table.ts")).CrowdedTable;
 
-export const loadFloorRefusal = async () => (await import("./floor-refusal.ts")).floorRefusal;
-
 /** Most nodes never lose their rules. */
 export const loadGapCloser = async () => ({
   ...(await import("./gap-closer.ts")),

@@ -6,12 +6,11 @@
  * with doubling pauses, because a flow that Linux did not track appears only with its next packet. From the third search
  * on, only connections that were picked up are judged, so that a later change of policies ends no flow.
  */
-import type { Ip } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
-import type { Flow, Kernel } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../desired.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
-import { TableKeeper, type TableKernel } from "../tables/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import type { Flow, Kernel } from "../../../kernel/index.ts";
+import type { FabricNetwork } from "../../../overlay/index.ts";
+import { type KernelFailure, problemOf, TableKeeper, type TableKernel } from "../../../overlay/index.ts";
 import { endedElements, endedTable } from "./ended-table.ts";
 import { judgeFlow, type Opening } from "./refused-flow.ts";
 

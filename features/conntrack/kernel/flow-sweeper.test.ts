@@ -1,10 +1,10 @@
 /** When sweeps run, and who waits for them. stale-flow.test.ts has the verdicts. */
 import { expect, test } from "vitest";
-import { parseIp } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import type { Flow, FlowDeletion, FlowFilter } from "../../kernel/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import type { NodeDesired } from "../desired.ts";
+import { parseIp } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { Flow, FlowDeletion, FlowFilter } from "../../../kernel/index.ts";
+import type { NodeDesired } from "../../../overlay/desired.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { FlowSweeper, flowLimits } from "./flow-sweeper.ts";
 
 const first = parseIp("10.1.0.2");

@@ -5,13 +5,18 @@
  * Without any rule, Linux may stop tracking. It then takes the sender of the first packet after the repair for the client,
  * even if that is the server. Such a flow is recognized by its ports, because clients use high ones.
  */
-import { type Cidr, type Ip, isWithin } from "../../base/addr/index.ts";
-import { machineReaches, reaches } from "../../base/reach/index.ts";
-import type { Flow } from "../../kernel/index.ts";
-import type { FabricNetwork, NodeDesired } from "../desired.ts";
-import { isGateway } from "../entry/ownership.ts";
-import { probePorts } from "../path/path-prober.ts";
-import { dnsPorts, type FloorFacts, floorRefusal, networkOf } from "./floor-refusal.ts";
+import { type Cidr, type Ip, isWithin } from "../../../base/addr/index.ts";
+import { machineReaches, reaches } from "../../../base/reach/index.ts";
+import type { Flow } from "../../../kernel/index.ts";
+import type { FabricNetwork, NodeDesired } from "../../../overlay/index.ts";
+import {
+  dnsPorts,
+  type FloorFacts,
+  floorRefusal,
+  isGateway,
+  networkOf,
+  probePorts,
+} from "../../../overlay/index.ts";
 
 /** The first packet of a flow, as the rules on `forward` and `input` see it. */
 export interface Opening {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import type { Flow } from "../../kernel/index.ts";
-import type { FabricNetwork } from "../desired.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import type { Flow } from "../../../kernel/index.ts";
+import type { FabricNetwork } from "../../../overlay/desired.ts";
 import { isolationRefuses, judgeFlow, type Opening } from "./refused-flow.ts";
 
 const network = (policy: FabricNetwork["policy"], pool: string): FabricNetwork => ({

@@ -1,8 +1,8 @@
 /** The node 192.0.2.1 has the containers 10.1.0.2 and 10.1.0.3, publishes port 514 and balances 240.72.0.1:53. */
 import { describe, expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import type { Flow } from "../../kernel/index.ts";
-import type { PublishedPort } from "../desired.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import type { Flow } from "../../../kernel/index.ts";
+import type { PublishedPort } from "../../../overlay/desired.ts";
 import { type Ended, isStale, nothingEnded } from "./stale-flow.ts";
 
 const pool = parseCidr("10.1.0.0/16");

@@ -37,6 +37,8 @@ import {
   underlayPart,
 } from "../daemon/agent/index.ts";
 import { certificateFilesPart, configurationPart, faultsPart, filesPart } from "../daemon/process/index.ts";
+import { publicAddressesPart } from "./addresses/agent/public/part.ts";
+import { serviceAddressesPart } from "./addresses/agent/service/part.ts";
 import { bgpPart } from "./bgp/agent/part.ts";
 import { closedDefaultsPart } from "./closed-defaults/agent/part.ts";
 import { gapPart } from "./conntrack/gap-part.ts";
@@ -60,10 +62,8 @@ import { pathsPart } from "./paths/part.ts";
 import { peersPart } from "./peers/agent/part.ts";
 import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
-import { publicAddressesPart } from "./public-addresses/agent/part.ts";
 import { routesPart } from "./routes/agent/part.ts";
 import { runtimeDefaultsPart } from "./runtime-defaults/agent/part.ts";
-import { serviceAddressesPart } from "./service-addresses/part.ts";
 import { tenantFloorPart } from "./tenants/agent/part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";

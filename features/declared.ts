@@ -1,4 +1,6 @@
 /** The list of the features' declarations. Every command loads it, so a `declared.ts` imports only from `base`. */
+
+export { declared as addresses } from "./addresses/declared.ts";
 export { declared as bgp } from "./bgp/declared.ts";
 export { declared as conntrack } from "./conntrack/declared.ts";
 export { declared as consulMove } from "./consul-move/declared.ts";
@@ -12,9 +14,7 @@ export { declared as paths } from "./paths/declared.ts";
 export { declared as peers } from "./peers/declared.ts";
 export { declared as podman } from "./podman/declared.ts";
 export { declared as policy } from "./policy/declared.ts";
-export { declared as publicAddresses } from "./public-addresses/declared.ts";
 export { declared as routes } from "./routes/declared.ts";
-export { declared as serviceAddresses } from "./service-addresses/declared.ts";
 export { declared as sets } from "./sets/declared.ts";
 export { declared as tenants } from "./tenants/declared.ts";
 export { declared as trace } from "./trace/declared.ts";

@@ -3,6 +3,7 @@
  * lists of parts are loaded on demand.
  */
 
+export type { PublicAddressShape } from "./addresses/server/routes.ts";
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
 export { isFinished as isMoveFinished, isRedirected, spareOffset } from "./consul-move/host/places.ts";
@@ -28,7 +29,6 @@ export {
 } from "./policy/suggest/suggest-policies.ts";
 export { suggestionYaml } from "./policy/suggest/suggestion-yaml.ts";
 export { unwatchedJobs } from "./policy/suggest/unwatched-jobs.ts";
-export type { PublicAddressShape } from "./public-addresses/server/routes.ts";
 export { assertJournalFound, planPurge, purge } from "./purge.ts";
 export type { ShownRoute } from "./routes/server/shown-route.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";

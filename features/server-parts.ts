@@ -34,6 +34,7 @@ import {
   storePart,
   tokensPart,
 } from "../daemon/server/index.ts";
+import { announcementsPart, publicAddressesPart } from "./addresses/server/part.ts";
 import { bgpPart } from "./bgp/server/part.ts";
 import { closedDefaultsPart } from "./closed-defaults/server/part.ts";
 import { consulMovePart } from "./consul-move/server/part.ts";
@@ -47,7 +48,6 @@ import { firstRightsPart } from "./open-access/server/new-fabric.ts";
 import { openAccessPart } from "./open-access/server/part.ts";
 import { peersPart } from "./peers/server/part.ts";
 import { policyPart } from "./policy/server/part.ts";
-import { announcementsPart, publicAddressesPart } from "./public-addresses/server/part.ts";
 import { routesPart } from "./routes/server/part.ts";
 import { runtimeDefaultsPart } from "./runtime-defaults/server/part.ts";
 import { setsPart } from "./sets/part.ts";

@@ -113,20 +113,10 @@ export { type EntryPath, type PathEntry, pathEntries } from "./plan/path-entries
 export { readServiceRanges } from "./plan/service-routes.ts";
 export type { KernelFailure } from "./problem.ts";
 export { problemOf } from "./problem.ts";
-export {
-  type LanAnnouncer,
-  type LanFacts,
-  lanOf,
-  loadLanAnnouncer,
-  readLans,
-  removeFloatingAddresses,
-} from "./public-addresses/index.ts";
 export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
 export type { BalancerChange, NetworkTargets, ServiceAddress, ServiceTarget } from "./service-address.ts";
-export { type BalancerDesired, ServiceBalancer } from "./service-addresses/balancer.ts";
-export { readServiceTargets } from "./service-addresses/read-targets.ts";
 export * from "./tables/index.ts";
 export type { Tables } from "./underlay.ts";
 export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";

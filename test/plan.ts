@@ -83,7 +83,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
   timed: [
     "features/policy/kernel/filter-under-load.test.ts",
     "test/e2e/tables.test.ts",
-    "overlay/service-addresses/balancer-under-load.test.ts",
+    "features/addresses/kernel/service/balancer-under-load.test.ts",
     "test/e2e/tenants.test.ts",
     "test/long/ageing.test.ts",
     "test/long/consul-site.test.ts",

@@ -10,6 +10,7 @@ import {
 } from "../../daemon/agent/index.ts";
 import { systemHost } from "../../host/index.ts";
 import type { NodeDesired } from "../../overlay/index.ts";
+import { serviceAddressesPart } from "../addresses/agent/service/part.ts";
 import { bgpPart } from "../bgp/agent/part.ts";
 import { conntrackRoomPart } from "../conntrack/room/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
@@ -17,7 +18,6 @@ import { kubernetesPart } from "../kubernetes/agent/part.ts";
 import { peersPart } from "../peers/agent/part.ts";
 import { policyPart } from "../policy/agent/part.ts";
 import { routesPart } from "../routes/agent/part.ts";
-import { serviceAddressesPart } from "../service-addresses/part.ts";
 import type { NodeSources } from "./node-sources.ts";
 import type { Tracer } from "./tracer.ts";
 

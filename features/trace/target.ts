@@ -3,7 +3,8 @@ import { type Cidr, cidrContains, familyOf, type Ip, isIp, parseIp } from "../..
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { readServiceTargets, type ServiceAddress } from "../../overlay/index.ts";
+import type { ServiceAddress } from "../../overlay/index.ts";
+import { readServiceTargets } from "../addresses/kernel/service/read-targets.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { InstanceFacts, ServiceFacts, SideFacts } from "./facts.ts";
 import { type ContainerSources, facing, findContainer } from "./find-container.ts";

@@ -41,7 +41,7 @@ const lazy = [
   "features/peers/server/routes.ts",
   "features/policy/server/routes.ts",
   "features/policy/server/stored-policies.ts",
-  "features/public-addresses/server/routes.ts",
+  "features/addresses/server/routes.ts",
   "features/routes/agent/node-routes.ts",
   "features/routes/route.ts",
   "features/routes/server/directory.ts",

@@ -16,10 +16,10 @@ import {
 } from "../../../daemon/agent/index.ts";
 import { type PublishedPort, refusalLogGroup } from "../../../overlay/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
+import { serviceAddressesPart } from "../../addresses/agent/service/part.ts";
 import { egressNamesPart } from "../../egress-names/part.ts";
 import { policyPart } from "../../policy/agent/part.ts";
 import { routesPart } from "../../routes/agent/part.ts";
-import { serviceAddressesPart } from "../../service-addresses/part.ts";
 import { lazyCollector } from "../collector/lazy-collector.ts";
 import { ContainerHistory } from "./container-history.ts";
 import type { FlowLog, FlowLogOptions } from "./flow-log.ts";

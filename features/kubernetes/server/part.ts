@@ -9,7 +9,7 @@ import {
   settingsPart,
   storePart,
 } from "../../../daemon/server/index.ts";
-import { publicAddressesPart } from "../../public-addresses/server/part.ts";
+import { publicAddressesPart } from "../../addresses/server/part.ts";
 import { openCluster } from "../cluster-access.ts";
 import type { ServedCluster } from "./cluster.ts";
 

@@ -13,9 +13,9 @@ import {
 } from "../../../daemon/server/index.ts";
 import { tenantTokenProblems } from "../../../registry/index.ts";
 import type { Compare } from "../../../store/index.ts";
+import { publicAddressesPart } from "../../addresses/server/part.ts";
 import { peersPart } from "../../peers/server/part.ts";
 import { policyPart } from "../../policy/server/part.ts";
-import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import type { Tenant } from "../shapes.ts";
 import type { TenantDirectory } from "./directory.ts";
 import type { DeclaredSets, TenantSources } from "./sources.ts";

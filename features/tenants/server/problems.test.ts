@@ -16,9 +16,9 @@ import { serviceOwner } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
+import { ownedProblems } from "../../addresses/server/owned-problems.ts";
+import { publicAddressesPart } from "../../addresses/server/part.ts";
 import { peersPart } from "../../peers/server/part.ts";
-import { ownedProblems } from "../../public-addresses/server/owned-problems.ts";
-import { publicAddressesPart } from "../../public-addresses/server/part.ts";
 import { reportWrite } from "../../sets/records.ts";
 import type { Tenant } from "../shapes.ts";
 

@@ -5,8 +5,8 @@ import { describeFault, type Fault, faultOfMessage } from "../../../../base/erro
 import { shellWord } from "../../../../base/text/index.ts";
 import type { Dataplane } from "../../../../daemon/agent/index.ts";
 import type { Teardown } from "../../../../daemon/process/index.ts";
-import type { Offers } from "../../../public-addresses/agent/offers.ts";
-import type { PublicAddresses } from "../../../public-addresses/agent/public-addresses.ts";
+import type { Offers } from "../../../addresses/agent/public/offers.ts";
+import type { PublicAddresses } from "../../../addresses/agent/public/public-addresses.ts";
 import { addressOwner } from "../../client/objects/service.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import type { NodeCluster } from "../part.ts";

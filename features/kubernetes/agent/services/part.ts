@@ -7,8 +7,8 @@ import {
   registrationsPart,
   rightsPart,
 } from "../../../../daemon/agent/index.ts";
-import type { Offers } from "../../../public-addresses/agent/offers.ts";
-import { publicAddressesPart } from "../../../public-addresses/agent/part.ts";
+import type { Offers } from "../../../addresses/agent/public/offers.ts";
+import { publicAddressesPart } from "../../../addresses/agent/public/part.ts";
 import { kubernetesPart } from "../part.ts";
 import { syncedRecords } from "./synced-records.ts";
 

@@ -1,21 +1,21 @@
 /** Balances real connections: containers in two networks of one node, and the node itself. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
-import { systemClock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import { type Kernel, openKernel } from "../../kernel/index.ts";
-import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
-import { endpointSpec, localNode } from "../../test/fixtures/overlay-nodes.ts";
-import { requireSandbox } from "../../test/world.ts";
-import type { NodeDesired } from "../desired.ts";
-import { Reconciler } from "../reconcile/reconciler.ts";
-import type { ServiceAddress, ServiceTarget } from "../service-address.ts";
+import { parseCidr, parseIp, parseMac } from "../../../../base/addr/index.ts";
+import { systemClock } from "../../../../base/clock/index.ts";
+import { FabricError } from "../../../../base/errors/index.ts";
+import { type Kernel, openKernel } from "../../../../kernel/index.ts";
+import type { NodeDesired } from "../../../../overlay/desired.ts";
+import { Reconciler } from "../../../../overlay/reconcile/reconciler.ts";
+import type { ServiceAddress, ServiceTarget } from "../../../../overlay/service-address.ts";
+import { MemoryKernel } from "../../../../test/fakes/kernel/index.ts";
+import { endpointSpec, localNode } from "../../../../test/fixtures/overlay-nodes.ts";
+import { requireSandbox } from "../../../../test/world.ts";
 import { ServiceBalancer } from "./balancer.ts";
 
 requireSandbox();
 
-const who = new URL("../../test/lab/who.ts", import.meta.url).pathname;
+const who = new URL("../../../../test/lab/who.ts", import.meta.url).pathname;
 const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];
 const [web, sticky, empty] = ["240.72.0.1", "240.72.0.2", "240.72.0.3"].map(parseIp) as [never, never, never];
 const web6 = parseIp("fd72::1");

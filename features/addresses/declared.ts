@@ -1,4 +1,4 @@
-/** The declarations of service addresses. */
+/** The declarations of service addresses and public addresses. */
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
@@ -13,5 +13,7 @@ export const declared = {
         fix: `run the instances in containers of the tenant's networks; if they do, ${askOperator}`,
       },
     },
+    /** A public address is not announced or is in conflict, or a service gets none. */
+    "public-address-failing": { forOwner: {} },
   } satisfies ProblemDeclarations,
 };

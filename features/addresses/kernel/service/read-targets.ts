@@ -1,7 +1,7 @@
 /** Reads where the kernel's balancing table sends connections, for `heddle trace`. */
-import { familyOf, type Ip } from "../../base/addr/index.ts";
-import type { Kernel } from "../../kernel/index.ts";
-import { declared } from "./declared.ts";
+import { familyOf, type Ip } from "../../../../base/addr/index.ts";
+import type { Kernel } from "../../../../kernel/index.ts";
+import { declared } from "../../declared.ts";
 
 interface Tuple {
   readonly concat?: readonly unknown[];

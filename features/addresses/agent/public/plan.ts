@@ -2,9 +2,9 @@
  * What this node does for each public address. Pure. The health of its instances comes from its own registrations, so a
  * failover needs no server.
  */
-import { familyOf, type Ip } from "../../../base/addr/index.ts";
-import type { BalancedServiceItem } from "../../../control/index.ts";
-import type { ServiceTarget } from "../../../overlay/index.ts";
+import { familyOf, type Ip } from "../../../../base/addr/index.ts";
+import type { BalancedServiceItem } from "../../../../control/index.ts";
+import type { ServiceTarget } from "../../../../overlay/index.ts";
 import {
   type AgentState,
   asksForPublicAddress,
@@ -14,7 +14,7 @@ import {
   type NetworkReach,
   type PublicAt,
   serviceOfOwner,
-} from "../../../registry/index.ts";
+} from "../../../../registry/index.ts";
 import type { Offer, Offers } from "./offers.ts";
 
 /** The public addresses of one owner. */

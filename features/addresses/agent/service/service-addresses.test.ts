@@ -1,19 +1,15 @@
 /** From the view of service addresses to the balancer, and what a host that uses their range itself does. */
 
 import { expect, test, vi } from "vitest";
-import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { Listeners } from "../../base/listeners/index.ts";
-import type { ViewChange, ViewHandle } from "../../control/index.ts";
-import type { SharedRange } from "../../host/index.ts";
-import {
-  type BalancerDesired,
-  type MeshPath,
-  type RemoteNode,
-  wireguardLimits,
-} from "../../overlay/index.ts";
-import { type NetworkPolicy, policyOf, policyShape } from "../../policy/index.ts";
-import type { NodeRecord } from "../../registry/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { parseCidr, parseIp } from "../../../../base/addr/index.ts";
+import { Listeners } from "../../../../base/listeners/index.ts";
+import type { ViewChange, ViewHandle } from "../../../../control/index.ts";
+import type { SharedRange } from "../../../../host/index.ts";
+import { type MeshPath, type RemoteNode, wireguardLimits } from "../../../../overlay/index.ts";
+import { type NetworkPolicy, policyOf, policyShape } from "../../../../policy/index.ts";
+import type { NodeRecord } from "../../../../registry/index.ts";
+import { ManualClock } from "../../../../test/fakes/manual-clock.ts";
+import type { BalancerDesired } from "../../kernel/service/balancer.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 import { UnreachableNodes } from "./unreachable-nodes.ts";
 

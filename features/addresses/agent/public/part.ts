@@ -1,7 +1,7 @@
 /** The part that announces public addresses. The part `service addresses` balances them. */
-import { gauge } from "../../../api/index.ts";
-import { cidrContains, familyOf, type Ip } from "../../../base/addr/index.ts";
-import { serviceAddressesView } from "../../../control/index.ts";
+import { gauge } from "../../../../api/index.ts";
+import { cidrContains, familyOf, type Ip } from "../../../../base/addr/index.ts";
+import { serviceAddressesView } from "../../../../control/index.ts";
 import {
   agentPart,
   connectionPart,
@@ -9,22 +9,22 @@ import {
   type FabricView,
   hostWatchLimits,
   registrationsPart,
-} from "../../../daemon/agent/index.ts";
+} from "../../../../daemon/agent/index.ts";
 import {
   announcedShare,
   publicAddressesRow,
   readReport,
   serverReportShape,
   serversOwnRow,
-} from "../../../daemon/process/index.ts";
-import type { HostUses } from "../../../host/index.ts";
-import { removeFloatingAddresses } from "../../../overlay/index.ts";
-import { bgpPart } from "../../bgp/agent/part.ts";
+} from "../../../../daemon/process/index.ts";
+import type { HostUses } from "../../../../host/index.ts";
+import { bgpPart } from "../../../bgp/agent/part.ts";
+import { removeFloatingAddresses } from "../../kernel/public/index.ts";
 import { type Offers, offersFile } from "./offers.ts";
 import type { PublicEntry } from "./plan.ts";
 import { PublicAddresses } from "./public-addresses.ts";
 
-declare module "../../../daemon/agent/index.ts" {
+declare module "../../../../daemon/agent/index.ts" {
   interface AgentHooks {
     /**
      * Returns the owners of public addresses outside of the catalog that this node can serve now. Call `offersChanged` when

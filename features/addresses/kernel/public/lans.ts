@@ -13,15 +13,15 @@ import {
   type Ip,
   isLinkLocal,
   type Mac,
-} from "../../base/addr/index.ts";
+} from "../../../../base/addr/index.ts";
 import {
   applyAll,
   describeOperation,
   type Kernel,
   type KernelOperation,
   mainTable,
-} from "../../kernel/index.ts";
-import { isOurs, routeProtocol } from "../entry/ownership.ts";
+} from "../../../../kernel/index.ts";
+import { isOurs, routeProtocol } from "../../../../overlay/index.ts";
 
 export interface Lan {
   readonly subnet: Cidr;

@@ -3,8 +3,8 @@
  * per slot and one per instance, and no chain. No other service has the same keys, so a change of one service is a
  * change of its elements.
  */
-import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import type { ServiceAddress, ServiceTarget } from "../service-address.ts";
+import { type Family, familyOf, type Ip } from "../../../../base/addr/index.ts";
+import type { ServiceAddress, ServiceTarget } from "../../../../overlay/index.ts";
 import { hashedSlots, weightedSlots } from "./slots.ts";
 
 /** They exist only while the node has a public address. */

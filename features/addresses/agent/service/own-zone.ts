@@ -1,6 +1,6 @@
 /** Keeps the connections to a service with `heddle-prefer: zone` within the node's zone. Pure. */
-import { familyOf } from "../../base/addr/index.ts";
-import type { ServiceTarget } from "../../overlay/index.ts";
+import { familyOf } from "../../../../base/addr/index.ts";
+import type { ServiceTarget } from "../../../../overlay/index.ts";
 
 export type ZonedTarget = ServiceTarget & { readonly zone?: string };
 

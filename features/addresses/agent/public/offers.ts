@@ -5,8 +5,8 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import { replaceFile } from "../../../base/files/index.ts";
-import { readReport } from "../../../daemon/process/index.ts";
+import { replaceFile } from "../../../../base/files/index.ts";
+import { readReport } from "../../../../daemon/process/index.ts";
 
 export interface Offer {
   /** Another program balances these ports. All others are refused. */

@@ -9,16 +9,16 @@
  *
  * Cost: two broadcasts and one renewal per held address and second, and two reads per LAN every `lanPollMs`.
  */
-import { cidrFamily, familyBits, familyOf, type Ip, type Mac } from "../../base/addr/index.ts";
-import { type Clock, every, type Timer } from "../../base/clock/index.ts";
-import { type Fault, faultOf } from "../../base/errors/index.ts";
+import { cidrFamily, familyBits, familyOf, type Ip, type Mac } from "../../../../base/addr/index.ts";
+import { type Clock, every, type Timer } from "../../../../base/clock/index.ts";
+import { type Fault, faultOf } from "../../../../base/errors/index.ts";
 import {
   type Address,
   applyAll,
   type Kernel,
   type LanPort,
   type ReceivedLanMessage,
-} from "../../kernel/index.ts";
+} from "../../../../kernel/index.ts";
 import { type Action, Election, type Signal, signalKinds } from "./election.ts";
 import type { Lan } from "./lans.ts";
 

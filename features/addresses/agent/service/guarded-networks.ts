@@ -2,15 +2,15 @@
  * The networks in which a policy admits this node, but not everybody. A host that uses the node as its gateway to service
  * addresses must not get the node's address there. Nodes do not replicate labels, so the whole network counts.
  */
-import { cidrContains, cidrPrefix, familyOf, type Ip } from "../../base/addr/index.ts";
-import type { FabricSelf } from "../../overlay/index.ts";
+import { cidrContains, cidrPrefix, familyOf, type Ip } from "../../../../base/addr/index.ts";
+import type { FabricSelf } from "../../../../overlay/index.ts";
 import {
   defaultPodNetwork,
   isOfCluster,
   type NetworkPolicy,
   type PolicyPeer,
   selectsNodes,
-} from "../../policy/index.ts";
+} from "../../../../policy/index.ts";
 
 export class GuardedNetworks {
   readonly #policies: readonly NetworkPolicy[];

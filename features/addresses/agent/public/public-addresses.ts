@@ -1,6 +1,6 @@
 /**
  * Announces the public addresses that this node can serve: by BGP if it has a router as a peer, and by the election of
- * overlay/public-addresses/ if the address is on one of its LANs.
+ * features/addresses/kernel/public/ if the address is on one of its LANs.
  *
  * Always holds: an address is announced only after the balancing table has it, because that table closes the node's own
  * ports there. An address that a node of the fabric has is ignored.
@@ -16,28 +16,26 @@ import {
   type Ip,
   rangeCidrs,
   rangeContains,
-} from "../../../base/addr/index.ts";
-import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
-import { detach } from "../../../base/defects/index.ts";
-import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
-import { Listeners } from "../../../base/listeners/index.ts";
-import { servedMetric } from "../../../bgp/index.ts";
-import type { BalancedServiceItem, ViewHandle } from "../../../control/index.ts";
-import type { NodeFacts } from "../../../daemon/agent/index.ts";
-import { type Announced, type Log, reportLimits } from "../../../daemon/process/index.ts";
-import type { Address, Kernel } from "../../../kernel/index.ts";
+} from "../../../../base/addr/index.ts";
+import { type Clock, every, type Timer } from "../../../../base/clock/index.ts";
+import { detach } from "../../../../base/defects/index.ts";
+import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../../base/errors/index.ts";
+import { Listeners } from "../../../../base/listeners/index.ts";
+import { servedMetric } from "../../../../bgp/index.ts";
+import type { BalancedServiceItem, ViewHandle } from "../../../../control/index.ts";
+import type { NodeFacts } from "../../../../daemon/agent/index.ts";
+import { type Announced, type Log, reportLimits } from "../../../../daemon/process/index.ts";
+import type { Address, Kernel } from "../../../../kernel/index.ts";
+import { announcedTable, type BalancerChange, type NodeDesired } from "../../../../overlay/index.ts";
+import { type AgentState, NetworkReach, readPublicRecords } from "../../../../registry/index.ts";
+import type { NodeBgp } from "../../../bgp/agent/node-bgp.ts";
 import {
-  announcedTable,
-  type BalancerChange,
   type LanAnnouncer,
   type LanFacts,
   lanOf,
   loadLanAnnouncer,
-  type NodeDesired,
   readLans,
-} from "../../../overlay/index.ts";
-import { type AgentState, NetworkReach, readPublicRecords } from "../../../registry/index.ts";
-import type { NodeBgp } from "../../bgp/agent/node-bgp.ts";
+} from "../../kernel/public/index.ts";
 import { type Offers, readOffers, writeOffers } from "./offers.ts";
 import { type PublicEntry, planEntries, servedAddresses } from "./plan.ts";
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Mac, parseIp, parseMac } from "../../base/addr/index.ts";
+import { type Mac, parseIp, parseMac } from "../../../../base/addr/index.ts";
 import { type Action, Election, electionLimits } from "./election.ts";
 
 const address = parseIp("192.0.2.200");

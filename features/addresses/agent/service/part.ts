@@ -1,19 +1,19 @@
 /** The part that balances service addresses, and adds their ranges to the desired state. */
-import { serviceAddressesView } from "../../control/index.ts";
+import { serviceAddressesView } from "../../../../control/index.ts";
 import {
   agentPart,
   connectionPart,
   dataplanePart,
   ownRecordsPart,
   rangesPart,
-} from "../../daemon/agent/index.ts";
-import { ServiceBalancer } from "../../overlay/index.ts";
-import { flowsPart } from "../conntrack/part.ts";
-import { policyPart } from "../policy/agent/part.ts";
-import { publicAddressesPart } from "../public-addresses/agent/part.ts";
-import { routesPart } from "../routes/agent/part.ts";
-import { wireguardPart } from "../wireguard/part.ts";
-import { declared } from "./declared.ts";
+} from "../../../../daemon/agent/index.ts";
+import { flowsPart } from "../../../conntrack/part.ts";
+import { policyPart } from "../../../policy/agent/part.ts";
+import { routesPart } from "../../../routes/agent/part.ts";
+import { wireguardPart } from "../../../wireguard/part.ts";
+import { declared } from "../../declared.ts";
+import { ServiceBalancer } from "../../kernel/service/balancer.ts";
+import { publicAddressesPart } from "../public/part.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 import { UnreachableNodes } from "./unreachable-nodes.ts";
 

@@ -8,25 +8,26 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import type { Cidr } from "../../base/addr/index.ts";
-import { detach } from "../../base/defects/index.ts";
-import { faultOfMessage } from "../../base/errors/index.ts";
-import { type Advice, problemOfFault } from "../../base/problems/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
+import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
+import type { Cidr } from "../../../../base/addr/index.ts";
+import { detach } from "../../../../base/defects/index.ts";
+import { faultOfMessage } from "../../../../base/errors/index.ts";
+import { type Advice, problemOfFault } from "../../../../base/problems/index.ts";
+import { count, someOf } from "../../../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
   type BalancedServiceItem,
   serviceRangesItem,
   type ViewChange,
   type ViewHandle,
-} from "../../control/index.ts";
-import type { OwnRecords, RangeWatch } from "../../daemon/agent/index.ts";
-import { isInside, type SharedRange, serviceRangesName } from "../../host/index.ts";
-import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from "../../overlay/index.ts";
-import { healthyInstance, NetworkReach } from "../../registry/index.ts";
-import type { NodePolicies } from "../policy/agent/node-policies.ts";
-import type { PublicAddresses } from "../public-addresses/agent/public-addresses.ts";
+} from "../../../../control/index.ts";
+import type { OwnRecords, RangeWatch } from "../../../../daemon/agent/index.ts";
+import { isInside, type SharedRange, serviceRangesName } from "../../../../host/index.ts";
+import type { NodeDesired, ServiceAddress, ServiceTarget } from "../../../../overlay/index.ts";
+import { healthyInstance, NetworkReach } from "../../../../registry/index.ts";
+import type { NodePolicies } from "../../../policy/agent/node-policies.ts";
+import type { ServiceBalancer } from "../../kernel/service/balancer.ts";
+import type { PublicAddresses } from "../public/public-addresses.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
 import { type PlacedTarget, type PlannedService, planService } from "./plan-service.ts";
 import { PublicServices } from "./public-services.ts";

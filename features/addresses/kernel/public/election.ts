@@ -14,7 +14,7 @@
  *   MAC has resigned, or if the lifetime in its last heartbeat has passed.
  */
 import { createHash } from "node:crypto";
-import type { Ip, Mac } from "../../base/addr/index.ts";
+import type { Ip, Mac } from "../../../../base/addr/index.ts";
 
 /** Limits and intervals of the election for a public address. */
 export const electionLimits = {

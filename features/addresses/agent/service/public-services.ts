@@ -1,6 +1,6 @@
 /** Turns the node's public addresses into entries of the balancing table. */
-import type { ServiceAddress, ServiceTarget } from "../../overlay/index.ts";
-import type { PublicEntry } from "../public-addresses/agent/plan.ts";
+import type { ServiceAddress, ServiceTarget } from "../../../../overlay/index.ts";
+import type { PublicEntry } from "../public/plan.ts";
 import type { PlannedService } from "./plan-service.ts";
 
 type Published = PlannedService["published"];

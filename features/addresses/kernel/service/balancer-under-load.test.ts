@@ -1,11 +1,11 @@
 /** Floods a service address while its table changes, so that new connections meet each commit halfway. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { cidrNth, parseCidr, parseIp } from "../../base/addr/index.ts";
-import { systemClock } from "../../base/clock/index.ts";
-import { openKernel } from "../../kernel/index.ts";
-import { Background, run } from "../../test/lab/command.ts";
-import { requireSandbox } from "../../test/world.ts";
-import type { ServiceTarget } from "../service-address.ts";
+import { cidrNth, parseCidr, parseIp } from "../../../../base/addr/index.ts";
+import { systemClock } from "../../../../base/clock/index.ts";
+import { openKernel } from "../../../../kernel/index.ts";
+import type { ServiceTarget } from "../../../../overlay/service-address.ts";
+import { Background, run } from "../../../../test/lab/command.ts";
+import { requireSandbox } from "../../../../test/world.ts";
 import { ServiceBalancer } from "./balancer.ts";
 
 requireSandbox();

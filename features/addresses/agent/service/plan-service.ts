@@ -4,10 +4,10 @@
  * A container reaches only the instances that its network reaches, and a node all of them. The metadata of an instance
  * does not apply to networks that are apart from it. A public address leads only to the very networks that ask for it.
  */
-import type { Ip } from "../../base/addr/index.ts";
-import type { BalancedServiceItem } from "../../control/index.ts";
-import type { NetworkTargets, ServiceAddress } from "../../overlay/index.ts";
-import { isPublished, type NetworkReach } from "../../registry/index.ts";
+import type { Ip } from "../../../../base/addr/index.ts";
+import type { BalancedServiceItem } from "../../../../control/index.ts";
+import type { NetworkTargets, ServiceAddress } from "../../../../overlay/index.ts";
+import { isPublished, type NetworkReach } from "../../../../registry/index.ts";
 import { ownZoneFirst, type ZonedTarget } from "./own-zone.ts";
 
 export type PlacedTarget = ZonedTarget & { readonly further?: readonly Ip[] };

@@ -6,15 +6,15 @@
  * The mesh's probes decide: VXLAN does not pass, and WireGuard does not reach the node at its underlay address either.
  */
 
-import type { ComponentStatus } from "../../api/index.ts";
-import type { Ip } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
-import { Listeners } from "../../base/listeners/index.ts";
-import { someOf } from "../../base/text/index.ts";
-import type { FabricView } from "../../daemon/agent/index.ts";
-import { printEndpoint } from "../../kernel/index.ts";
-import { type RemoteNode, wireguardLimits } from "../../overlay/index.ts";
-import type { NodeWireguard } from "../wireguard/node-wireguard.ts";
+import type { ComponentStatus } from "../../../../api/index.ts";
+import type { Ip } from "../../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../../base/clock/index.ts";
+import { Listeners } from "../../../../base/listeners/index.ts";
+import { someOf } from "../../../../base/text/index.ts";
+import type { FabricView } from "../../../../daemon/agent/index.ts";
+import { printEndpoint } from "../../../../kernel/index.ts";
+import { type RemoteNode, wireguardLimits } from "../../../../overlay/index.ts";
+import type { NodeWireguard } from "../../../wireguard/node-wireguard.ts";
 
 export interface UnreachableNodesOptions {
   readonly wireguard: Pick<NodeWireguard, "spansNetworks" | "paths">;

@@ -16,11 +16,18 @@
  * - While networks divide a service, a container is looked up in `networks…` first, by the number of its network. The
  *   `group…` chains draw among the instances that this network reaches.
  */
-import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import { segmentLinks } from "../backends/index.ts";
-import { hostPrefix } from "../entry/ownership.ts";
-import { baseChain, type Chain, type Elements, namedSet, regularChain, type Table } from "../tables/index.ts";
-import { declared } from "./declared.ts";
+import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../../../base/addr/index.ts";
+import {
+  baseChain,
+  type Chain,
+  type Elements,
+  hostPrefix,
+  namedSet,
+  regularChain,
+  segmentLinks,
+  type Table,
+} from "../../../../overlay/index.ts";
+import { declared } from "../../declared.ts";
 import {
   groupSlots,
   localSlots,

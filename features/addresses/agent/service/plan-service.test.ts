@@ -1,11 +1,11 @@
 /** From the instances of a service in several networks to the targets of its addresses, on a server and on a node. */
 import { describe, expect, test } from "vitest";
-import { parseIp } from "../../base/addr/index.ts";
-import type { BalancedServiceItem } from "../../control/index.ts";
-import type { ServiceAddress } from "../../overlay/index.ts";
-import { balancedService, type ServiceInstance, wishOf } from "../../registry/index.ts";
-import { dividedNetworks as reach } from "../../test/fixtures/divided-networks.ts";
-import { planEntries } from "../public-addresses/agent/plan.ts";
+import { parseIp } from "../../../../base/addr/index.ts";
+import type { BalancedServiceItem } from "../../../../control/index.ts";
+import type { ServiceAddress } from "../../../../overlay/index.ts";
+import { balancedService, type ServiceInstance, wishOf } from "../../../../registry/index.ts";
+import { dividedNetworks as reach } from "../../../../test/fixtures/divided-networks.ts";
+import { planEntries } from "../public/plan.ts";
 import { planService } from "./plan-service.ts";
 
 const virtual = { "heddle-virtual": "true" };

@@ -8,12 +8,11 @@
  * while it restarts. A failure remains in `status` until a retry succeeds.
  */
 
-import { Backoff, type Clock, Runner, type Timer } from "../../base/clock/index.ts";
-import { withFix } from "../../base/errors/index.ts";
-import { type KernelFailure, problemOf } from "../problem.ts";
-import type { BalancerChange, ServiceAddress } from "../service-address.ts";
-import { TableKeeper, type TableKernel } from "../tables/index.ts";
-import { declared } from "./declared.ts";
+import { Backoff, type Clock, Runner, type Timer } from "../../../../base/clock/index.ts";
+import { withFix } from "../../../../base/errors/index.ts";
+import type { BalancerChange, ServiceAddress } from "../../../../overlay/index.ts";
+import { type KernelFailure, problemOf, TableKeeper, type TableKernel } from "../../../../overlay/index.ts";
+import { declared } from "../../declared.ts";
 import { type ServiceElements, serviceElements } from "./elements.ts";
 import { type BalancingPlace, balancingTables } from "./table.ts";
 

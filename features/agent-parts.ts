@@ -48,7 +48,9 @@ import { consulMovePart } from "./consul-move/agent/part.ts";
 import { containerRoutesPart } from "./container-routes/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { managedNetworksPart } from "./docker/managed-networks/part.ts";
+import { netavarkPart } from "./docker/netavark/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
+import { podmanPart } from "./docker/podman/part.ts";
 import { routedClientsPart } from "./docker/routed-clients-part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
@@ -60,7 +62,6 @@ import { kubernetesServicesPart } from "./kubernetes/agent/services/part.ts";
 import { openServicesPart } from "./open-access/agent/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { peersPart } from "./peers/agent/part.ts";
-import { podmanPart } from "./podman/part.ts";
 import { policyPart } from "./policy/agent/part.ts";
 import { routesPart } from "./routes/agent/part.ts";
 import { runtimeDefaultsPart } from "./runtime-defaults/agent/part.ts";
@@ -105,6 +106,7 @@ export const agentParts: readonly AgentPart[] = [
   peersPart,
   containerRoutesPart,
   cniPart,
+  netavarkPart,
   dockerDriverPart,
   routedClientsPart,
   catalogPart,

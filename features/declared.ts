@@ -12,7 +12,6 @@ export { declared as flowLog } from "./flow-log/declared.ts";
 export { declared as kubernetes } from "./kubernetes/declared.ts";
 export { declared as paths } from "./paths/declared.ts";
 export { declared as peers } from "./peers/declared.ts";
-export { declared as podman } from "./podman/declared.ts";
 export { declared as policy } from "./policy/declared.ts";
 export { declared as routes } from "./routes/declared.ts";
 export { declared as sets } from "./sets/declared.ts";

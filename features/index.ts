@@ -8,6 +8,19 @@ export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
 export { isFinished as isMoveFinished, isRedirected, spareOffset } from "./consul-move/host/places.ts";
 export type { Outcome as ConsulMoveOutcome } from "./consul-move/messages.ts";
+export { installDocker, installedDockerSocket, uninstallDocker } from "./docker/driver/install.ts";
+export { EngineClient } from "./docker/engine/engine-client.ts";
+export {
+  type EngineProcess,
+  engineConfigPath,
+  engineResolver,
+  engineSocket,
+  findEngine,
+  flagOf,
+} from "./docker/engine-dns/engine-process.ts";
+export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
+export { lanFix } from "./docker/engine-dns/other-resolvers.ts";
+export { installNetavark, uninstallNetavark } from "./docker/netavark/install.ts";
 export type { Encryption } from "./encryption/routes.ts";
 export type { FastPathObstacle } from "./fast-path/obstacles.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";

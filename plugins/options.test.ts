@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { bridgeOptionsIn, unfollowedOptions } from "../features/docker/driver/bridge-options.ts";
+import { acceptedOptions, networkOptions } from "../features/docker/driver/network-options.ts";
+import { podmanOptions } from "../features/docker/netavark/messages.ts";
 import { followedKeys } from "./cni/config-keys.ts";
-import { bridgeOptionsIn, unfollowedOptions } from "./docker/driver/bridge-options.ts";
-import { acceptedOptions, networkOptions } from "./docker/driver/network-options.ts";
-import { podmanOptions } from "./netavark/messages.ts";
 
 const bridge = "com.docker.network.bridge.";
 const read = (options: object) => networkOptions({ "com.docker.network.generic": options });

@@ -23,7 +23,7 @@ import {
   lanFix,
   uninstallDocker,
   uninstallEngineDns,
-} from "../../plugins/index.ts";
+} from "../../features/index.ts";
 import { installedRunDir } from "../installed-run-dir.ts";
 import { printActions } from "../print.ts";
 import { packagedRunDir } from "../service-manager.ts";

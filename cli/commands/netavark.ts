@@ -3,7 +3,8 @@
 import { join, resolve } from "node:path";
 import type { Command } from "commander";
 import { netavarkSocket, version } from "../../daemon/index.ts";
-import { installedSocket, installNetavark, uninstallNetavark } from "../../plugins/index.ts";
+import { installNetavark, uninstallNetavark } from "../../features/index.ts";
+import { installedSocket } from "../../plugins/index.ts";
 import { installedRunDir } from "../installed-run-dir.ts";
 import { printActions } from "../print.ts";
 

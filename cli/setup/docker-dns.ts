@@ -3,7 +3,8 @@
  * They follow the start of the agent, so that Docker never has a name server that does not exist.
  */
 import { count } from "../../base/text/index.ts";
-import type { DnsChange, InstallAction } from "../../plugins/index.ts";
+import type { DnsChange } from "../../features/index.ts";
+import type { InstallAction } from "../../plugins/index.ts";
 import type { Change } from "./plan.ts";
 
 export interface RunningEngine {

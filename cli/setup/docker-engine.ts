@@ -5,7 +5,6 @@ import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
 import { dockerSocket } from "../../daemon/index.ts";
-import { containerDns } from "../../host/index.ts";
 import {
   EngineClient,
   type EngineProcess,
@@ -16,7 +15,8 @@ import {
   flagOf,
   installDocker,
   installEngineDns,
-} from "../../plugins/index.ts";
+} from "../../features/index.ts";
+import { containerDns } from "../../host/index.ts";
 import { sideEffectsOf } from "../commands/docker.ts";
 import { switchOf } from "../config/parse-config.ts";
 import { hasSystemd, packagedRunDir, show, unitOf } from "../service-manager.ts";

@@ -10,6 +10,7 @@ import type { ApiHandler, LocalBackend } from "../../api/index.ts";
 import type { ContainerExec } from "../../health/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { DeclaredTable, KernelFailure } from "../../overlay/index.ts";
+import type { AttachRequest, PodmanSettings } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { HostPort } from "../process/host-port.ts";
 import type { AgentOptions } from "../process/options.ts";
@@ -39,6 +40,8 @@ export interface AgentHooks extends DataplaneHooks, ConnectionHooks, DnsHooks, H
   listenAlso?(addressFor: (listener: HostPort) => HostPort): Promise<void>;
   /** Adds backends to the routes about this process. Parts with this hook precede the part `http`. */
   readonly localApi?: Partial<LocalBackend>;
+  /** Tells the CNI plugin the labels of a container of podman. At most one part has this hook. */
+  readonly podmanSettings?: (request: AttachRequest) => Promise<PodmanSettings>;
   /** Runs the command of a check in a container. At most one part has this hook, and it precedes the part `registrations`. */
   readonly execInContainer?: ContainerExec;
   /**

@@ -18,6 +18,7 @@ export {
   type AgentOptions,
   type ClusterOptions,
   dockerSocket,
+  netavarkSocket,
   type PodNetwork,
   type ServerOptions,
   type ServiceAccount,

@@ -4,7 +4,7 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { EngineClient } from "../../plugins/index.ts";
+import type { EngineClient } from "./engine/engine-client.ts";
 
 /** Omits the node's own address, because an engine may use the bridge that leads to the other hosts. */
 export async function bridgeAddresses(

@@ -16,26 +16,22 @@ import type { ContainerNames, FabricView, TenantHooks } from "../../daemon/agent
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import {
-  type CheckAccess,
-  type ContainerFacts,
-  type DockerLabels,
-  type EndpointService,
-  type EngineChange,
-  type EngineClient,
-  endpointRef,
-  ImageRequests,
-  markProcess,
-  ownServersIn,
-  Registrar,
-  seenBy,
-} from "../../plugins/index.ts";
+import type { EndpointService } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { ContainerRoutes } from "../container-routes/container-routes.ts";
 import { bridgeAddresses } from "./bridge-addresses.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
-import type { EngineDns } from "./engine-dns.ts";
+import { endpointRef } from "./driver/network-driver.ts";
+import type { EngineClient } from "./engine/engine-client.ts";
+import type { EngineDns } from "./engine-dns/engine-dns.ts";
 import type { OwnDns } from "./own-dns/own-dns.ts";
+import type { CheckAccess } from "./registrar/check-scope.ts";
+import type { DockerLabels } from "./registrar/docker-labels.ts";
+import { type ContainerFacts, ownServersIn } from "./registrar/facts.ts";
+import { ImageRequests } from "./registrar/image-requests.ts";
+import { seenBy } from "./registrar/owned.ts";
+import { markProcess } from "./registrar/process-watch.ts";
+import { type EngineChange, Registrar } from "./registrar/registrar.ts";
 
 const problemsInRowMax = 3;
 

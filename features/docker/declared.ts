@@ -49,5 +49,11 @@ export const declared = {
     },
     /** Containers of macvlan or ipvlan networks cannot reach Heddle, which is the name server of their engine. */
     "docker-dns-unreachable": { isForDoctor: true },
+    /** Policies cannot use the labels of a container of podman. */
+    "podman-labels-unknown": { forOwner: {} },
+    /** Containers of podman need its API socket, which does not respond. */
+    "podman-socket-missing": { forOwner: { fix: "ask the operator to enable podman's socket" } },
+    /** A container of podman cannot resolve some names, or does not use its own name servers. */
+    "podman-names": { forOwner: {} },
   } satisfies ProblemDeclarations,
 };

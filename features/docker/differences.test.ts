@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
 import { differenceRows, type Surroundings } from "./differences.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
 
 const containers = [
   { name: "web", labels: {}, attachments: [{ network: "shop", addresses: [], names: [] }] },

@@ -8,15 +8,10 @@ import { familyOf, type Ip } from "../../base/addr/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NameHolder } from "../../dns/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import {
-  type Attachment,
-  type ContainerFacts,
-  hasOwnDns,
-  isIpv6Only,
-  isMadeName,
-  swarmServiceLabel,
-} from "../../plugins/index.ts";
 import { composeLabels } from "../../registry/index.ts";
+import { isMadeName } from "./driver/network-options.ts";
+import { hasOwnDns } from "./engine-dns/other-resolvers.ts";
+import { type Attachment, type ContainerFacts, isIpv6Only, swarmServiceLabel } from "./registrar/facts.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
 const mapsHostnames = /^(28\.|29\.0\.)/;
@@ -63,7 +58,7 @@ interface Difference {
 
 const optionPrefix = "com.docker.network.";
 const sourceOptions = /^host_ipv[46]$/;
-/** The driver follows or refuses these (plugins/docker/driver/bridge-options.ts), or they only repeat Docker's flags. */
+/** The driver follows or refuses these (features/docker/driver/bridge-options.ts), or they only repeat Docker's flags. */
 const handledOptions =
   /^(driver\.mtu|enable_ipv[46]|bridge\.(host_binding_ipv4|enable_ip_masquerade|enable_icc|inhibit_ipv4|gateway_mode_ipv[46]|trusted_host_interfaces))$/;
 

@@ -16,20 +16,14 @@ import type { Dataplane, TenantHooks } from "../../daemon/agent/index.ts";
 import { dockerSocket, type Log, type ProcessLimits, type Teardown } from "../../daemon/process/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import {
-  DockerDriver,
-  driverName,
-  type EngineClient,
-  engineBridgeDefaults,
-  type FabricPlan,
-  findEngine,
-  loadAccessReview,
-  loadRestarter,
-  type Restarter,
-} from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
+import { DockerDriver, driverName } from "./driver/docker-driver.ts";
+import type { FabricPlan } from "./driver/fabric-plan.ts";
 import { driverComponent } from "./driver-component.ts";
+import type { EngineClient } from "./engine/engine-client.ts";
+import { engineBridgeDefaults, findEngine } from "./engine-dns/engine-process.ts";
 import { PluginSocket } from "./plugin-socket.ts";
+import type { Restarter } from "./restarter/restarter.ts";
 
 /** The first directory in which engines look for plugins. */
 const defaultPluginDir = "/run/docker/plugins";
@@ -102,7 +96,8 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
         log.warn({ error }, "docker: remove leftovers that the engine does not list");
     },
   });
-  const reviews = driver.journal.networks.list().length > 0 ? await loadAccessReview() : undefined;
+  const reviews =
+    driver.journal.networks.list().length > 0 ? await import("./driver/access-review.ts") : undefined;
   const review =
     engine &&
     reviews &&
@@ -120,7 +115,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   let isStopped = false;
   const findFailedStarts = async () => {
     if (!engine) return;
-    const { Restarter } = await loadRestarter();
+    const { Restarter } = await import("./restarter/restarter.ts");
     if (isStopped) return;
     restarter ??= new Restarter({
       engine,

@@ -5,14 +5,12 @@ import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
 import { type Problem, problemOfFault } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
-import {
-  type DockerJournal,
-  type FabricPlan,
-  type RestarterStatus,
-  specPath,
-  unfollowedOptions,
-} from "../../plugins/index.ts";
+import { unfollowedOptions } from "./driver/bridge-options.ts";
+import type { FabricPlan } from "./driver/fabric-plan.ts";
+import { specPath } from "./driver/install.ts";
+import type { DockerJournal } from "./driver/journal.ts";
 import type { PluginSocket } from "./plugin-socket.ts";
+import type { RestarterStatus } from "./restarter/restarter.ts";
 
 /** The default directory of `heddle docker install`. */
 const specDir = "/etc/docker/plugins";

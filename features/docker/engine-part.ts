@@ -1,7 +1,7 @@
 /** The part with the client of this node's Docker Engine. Its value is undefined if no engine is followed. */
 
 import { agentPart } from "../../daemon/agent/index.ts";
-import { EngineClient } from "../../plugins/index.ts";
+import { EngineClient } from "./engine/engine-client.ts";
 
 export const enginePart = agentPart({
   name: "Docker Engine",

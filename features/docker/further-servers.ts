@@ -4,7 +4,7 @@
  */
 import { someOf } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
 
 /** @param servers the engine's list */
 export function furtherServersNote(

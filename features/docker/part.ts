@@ -16,16 +16,19 @@ import {
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
-import { type ContainerFacts, DockerLabels, type EngineChange, markProcess } from "../../plugins/index.ts";
 import { containerRoutesPart } from "../container-routes/part.ts";
 import { openServicesPart } from "../open-access/agent/part.ts";
 import { type FollowedContainers, followContainers } from "./containers.ts";
 import { declared } from "./declared.ts";
 import { openDockerNetwork } from "./docker-network.ts";
-import { openEngineDns } from "./engine-dns.ts";
+import { openEngineDns } from "./engine-dns/engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
 import { openOwnDns } from "./own-dns/own-dns.ts";
 import { rememberedSockets } from "./plugin-socket.ts";
+import { DockerLabels } from "./registrar/docker-labels.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
+import { markProcess } from "./registrar/process-watch.ts";
+import type { EngineChange } from "./registrar/registrar.ts";
 
 /** Has the labels of the containers, for network policies, and the engine's bridges, for DNS. */
 export const containersPart = agentPart({
@@ -35,7 +38,7 @@ export const containersPart = agentPart({
     const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
     const dns = engine && (await openEngineDns(engine, journal, clock, teardown));
     const hostUses = () => dns?.hostUses(options) ?? {};
-    return { value: { labels, dns }, ...(dns && { guests: dns.guests, hostUses }) };
+    return { value: { labels, dns }, containerLabels: labels, ...(dns && { guests: dns.guests, hostUses }) };
   },
 });
 

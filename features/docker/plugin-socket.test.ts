@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { DockerJournal } from "../../plugins/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../test/fixtures/directory.ts";
+import { DockerJournal } from "./driver/journal.ts";
 import { driverComponent } from "./driver-component.ts";
 import { PluginSocket } from "./plugin-socket.ts";
 

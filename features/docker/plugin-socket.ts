@@ -12,8 +12,8 @@ import { type Clock, Runner } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { readJson, writeJson } from "../../daemon/agent/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
-import { driverName } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
+import { driverName } from "./driver/docker-driver.ts";
 
 /** Interval at which the agent checks Docker's plugin directory. */
 export const socketPollMs = 500;

@@ -7,8 +7,8 @@
  */
 import { cidrPrefix, familyOf, hostCidr, type Ip, parseCidr } from "../../base/addr/index.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
 import type { ContainerRoutes } from "../container-routes/container-routes.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
 
 const mainTable = 254;
 const firstTable = 7200;

@@ -12,14 +12,9 @@ import { cidrFamily, hostCidr } from "../../base/addr/index.ts";
 import { withoutMark } from "../../base/files/index.ts";
 import { parseJson } from "../../base/text/index.ts";
 import type { FabricNetwork, RoutedOpening } from "../../overlay/index.ts";
-import {
-  type DockerEndpoint,
-  type DockerNetwork,
-  engineConfigPath,
-  findEngine,
-  isUnprotected,
-  trustedInterfaces,
-} from "../../plugins/index.ts";
+import { isUnprotected, trustedInterfaces } from "./driver/bridge-options.ts";
+import type { DockerEndpoint, DockerNetwork } from "./driver/records.ts";
+import { engineConfigPath, findEngine } from "./engine-dns/engine-process.ts";
 
 export interface OpeningFacts {
   readonly networks: readonly Pick<FabricNetwork, "name" | "pools" | "routedClients">[];

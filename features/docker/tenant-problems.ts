@@ -3,8 +3,9 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
 import type { Owners } from "../../daemon/agent/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
-import { tenantsOf, unroutedContainers } from "../../plugins/index.ts";
+import { tenantsOf } from "./registrar/container-tenant.ts";
+import { unroutedContainers } from "./registrar/docker-provider.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
 
 const ofOperatorOnly = "; only the operator can change Docker, the agent or a pool";
 

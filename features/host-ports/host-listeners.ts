@@ -8,7 +8,6 @@
 import { open, readdir, readFile, readlink } from "node:fs/promises";
 import { type Family, type Ip, ipFromBytes, parseIp } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { loadPortBindings } from "../../plugins/index.ts";
 
 export interface Listener {
   readonly protocol: PublishedPort["protocol"];
@@ -109,7 +108,7 @@ async function holderOf(
 ): Promise<Holder> {
   const program = (await programs).get(inode);
   if (ip !== "::" || heldAt({ protocol, ip: anyIpv4, port })) return { program, isDualStack: false };
-  const { probePort } = await loadPortBindings();
+  const { probePort } = await import("../docker/driver/port-bindings.ts");
   return {
     program,
     isDualStack: (await probePort({ protocol, hostPort: port, ip: anyIpv4, port })) === undefined,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import type { ContainerFacts } from "../../plugins/index.ts";
+import type { ContainerFacts } from "../docker/registrar/facts.ts";
 import type { Listener } from "./host-listeners.ts";
 import { type PortFacts, portConflictRows } from "./port-conflicts.ts";
 

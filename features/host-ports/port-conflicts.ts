@@ -7,7 +7,8 @@ import type { OwnedProblem } from "../../base/problems/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { Owners } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
-import { type ContainerFacts, collides, containerName, type Endpoint } from "../../plugins/index.ts";
+import { collides, containerName, type Endpoint } from "../../plugins/index.ts";
+import type { ContainerFacts } from "../docker/registrar/facts.ts";
 import type { Listener } from "./host-listeners.ts";
 
 export interface PortFacts {

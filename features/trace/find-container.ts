@@ -3,7 +3,8 @@ import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import type { AttachedEndpoint } from "../../overlay/index.ts";
-import type { EndpointService, EngineClient } from "../../plugins/index.ts";
+import type { EndpointService } from "../../plugins/index.ts";
+import type { EngineClient } from "../docker/engine/engine-client.ts";
 
 export interface FoundContainer {
   /** The name that its runtime uses. */

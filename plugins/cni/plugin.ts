@@ -40,6 +40,8 @@ export interface CniPluginOptions extends ListOptions {
   readonly endpoints: EndpointService;
   readonly addresses: Pick<AddressSource, "assertCanAllocate">;
   readonly clock: Clock;
+  /** Asks podman about a container, whose labels it does not pass. */
+  readonly podmanSettings?: ((request: AttachRequest) => Promise<PodmanSettings>) | undefined;
   /** For CHECK and STATUS; default: that of the endpoint service. */
   readonly deadlineMs?: number;
   /** Called after every call, for the log and metrics. */
@@ -154,23 +156,12 @@ export class CniPlugin {
       labels: labelsOf(config, environment),
       form: delegated ? { kind: "addresses" } : interfaceForm(config, environment),
     };
-    const podman = !delegated && isPodmanRequest(request) && (await this.#podmanLabels(request));
+    const podman = !delegated && isPodmanRequest(request) && (await this.#options.podmanSettings?.(request));
     const endpoint = await endpoints.attach({ ...request, ...(podman && { podman }) });
     await markList(this.#options, config, network);
     if (!endpoint.link) return this.#delegatedResult(config, endpoint);
     const dns = config.dns ?? dnsOf(request, endpoint.link.gateways);
     return interfaceResult(config.cniVersion, endpoint.link, dns);
-  }
-
-  /** podman passes no labels. Further arguments of CNI_ARGS win over them, and stand in for them if podman reports none. */
-  async #podmanLabels(request: AttachRequest): Promise<PodmanSettings> {
-    const { installedPodman, readSettings, withLabels } = await import("../netavark/container-settings.ts");
-    const { containerId: id, aliases = [], labels: given = {} } = request;
-    const container = { id, name: containerName(request), aliases };
-    // The result of the plugin decides the name servers here, so the settings of DNS do not count.
-    const { ownDns: _, aardvark: __, ...settings } = await readSettings(installedPodman, container);
-    const hasOwn = Object.keys(given).some((key) => !/^(K8S_POD_.*|IgnoreUnknown|IP|MAC)$/.test(key));
-    return settings.labels || hasOwn ? withLabels(settings, given) : settings;
   }
 
   async #delegatedResult(config: CniConfig, endpoint: CompleteEndpoint): Promise<object> {

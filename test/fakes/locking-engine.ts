@@ -6,9 +6,9 @@
 import { setImmediate } from "node:timers/promises";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { Slots } from "../../base/queue/index.ts";
-import type { ContainerEngine } from "../../plugins/docker/driver/requester.ts";
-import type { ListedContainer } from "../../plugins/docker/engine/listed-container.ts";
-import type { EngineNetwork } from "../../plugins/index.ts";
+import type { ContainerEngine } from "../../features/docker/driver/requester.ts";
+import type { ListedContainer } from "../../features/docker/engine/listed-container.ts";
+import type { EngineNetwork } from "../../features/docker/engine/network.ts";
 
 export interface FakeContainer {
   readonly id: string;

@@ -4,6 +4,10 @@
  */
 import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { DockerDriver } from "../../features/docker/driver/docker-driver.ts";
+import type { FabricPlan } from "../../features/docker/driver/fabric-plan.ts";
+import type { ContainerEngine } from "../../features/docker/driver/requester.ts";
+import type { EngineNetwork } from "../../features/docker/engine/network.ts";
 import {
   type NetworkRecord,
   type NetworkSpec,
@@ -12,8 +16,7 @@ import {
   storeLeaseJournal,
 } from "../../ipam/index.ts";
 import { Reconciler } from "../../overlay/index.ts";
-import type { ContainerEngine } from "../../plugins/docker/driver/requester.ts";
-import { DockerDriver, EndpointService, type EngineNetwork, type FabricPlan } from "../../plugins/index.ts";
+import { EndpointService } from "../../plugins/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { MemoryKernel } from "../fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";

@@ -11,10 +11,10 @@ import { learningLimits, fabricStatusLimits as status } from "../../daemon/proce
 import { backupLimits } from "../../daemon/server/backups/limits.ts";
 import { memberLimits } from "../../daemon/server/replication/member/limits.ts";
 import { dnsLimitDefaults as dns } from "../../dns/limits.ts";
+import { dockerJournalLimits } from "../../features/docker/driver/journal.ts";
 import { egressNameLimits as egress } from "../../features/egress-names/limits.ts";
 import { flowLogLimits as flows } from "../../features/flow-log/collector/limits.ts";
 import { ipamLimits as ipam } from "../../ipam/limits.ts";
-import { dockerJournalLimits } from "../../plugins/docker/driver/journal.ts";
 import { registryLimits as registry } from "../../registry/limits.ts";
 import { defaultStoreLimits as store } from "../../store/index.ts";
 import { type Lifetime, mib, number, row, time } from "./lifetime-row.ts";
@@ -151,7 +151,7 @@ const ofAddresses = [
     "the address that a node keeps for a container of Docker",
     `as long as the container, and then \`--docker-grace\`; ${number(dockerJournalLimits.keptAddressesMax)} per node`,
     "The record is deleted. Other containers get the address last, but before the node refuses one.",
-    "plugins/docker/driver/kept-addresses",
+    "features/docker/driver/kept-addresses",
     "the record of an address lasts as long as its container",
   ),
   row(

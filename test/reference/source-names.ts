@@ -148,12 +148,12 @@ export function metadataKeys(): string[] {
     ),
     ...find(below("dns/"), /\bmeta\??\.?\["([\w-]+)"\]/g),
     ...find(below("policy/"), /const \w+Label = "([^"]+)"/g),
-    ...find(below("plugins/docker/driver/network-options.ts"), /"(heddle\.[a-z.-]+)"/g),
+    ...find(below("features/docker/driver/network-options.ts"), /"(heddle\.[a-z.-]+)"/g),
   ];
 }
 
 /** Returns the fields of Docker labels, without `heddle.` and `heddle.check.`. */
 export function dockerFields(set: "plainFields" | "checkFields"): string[] {
   const declaration = new RegExp(`const ${set} = new Set\\(\\[(.*?)\\]`, "gs");
-  return findWithin(below("plugins/docker/registrar/"), declaration, /"([^"]+)"/g);
+  return findWithin(below("features/docker/registrar/"), declaration, /"([^"]+)"/g);
 }

@@ -27,7 +27,7 @@ const unguarded: Readonly<Record<string, readonly string[]>> = {
     "daemon/server/replication/member/addresses.ts",
     "daemon/server/replication/member/certificates.ts",
     "kernel/packets/connect.ts",
-    "plugins/docker/driver/port-bindings.ts",
+    "features/docker/driver/port-bindings.ts",
     "plugins/unix-socket.ts",
   ],
   "the file that uses its sockets guards them": ["api/http/tls-front.ts"],

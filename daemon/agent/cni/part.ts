@@ -1,10 +1,9 @@
-/** The part that serves the sockets of the CNI plugin and of podman's netavark plugin. */
+/** The part that serves the socket of the CNI plugin. */
 import { join } from "node:path";
 import { problemRows } from "../../../api/index.ts";
 import { messageOf } from "../../../base/errors/index.ts";
-import { CniServer, loadCniPlugin, loadNetavark } from "../../../plugins/index.ts";
-import { cniSocket, netavarkSocket } from "../../process/options.ts";
-import { version } from "../../process/version.ts";
+import { CniServer, loadCniPlugin } from "../../../plugins/index.ts";
+import { cniSocket } from "../../process/options.ts";
 import { agentPart } from "../agent-part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart } from "../node/part.ts";
@@ -15,7 +14,7 @@ const toleratedMax = 20;
 export const cniPart = agentPart({
   name: "cni",
   needs: { dataplane: dataplanePart, journal: journalPart },
-  open({ options: { runDir }, clock, teardown }, { dataplane, journal: store }) {
+  open({ options: { runDir }, clock, teardown, parts }, { dataplane, journal: store }) {
     const { endpoints, ipam: addresses, networks } = dataplane;
     const onDelegated = () => dataplane.applyDelegatedPools();
     const tolerated = new Set<string>();
@@ -24,37 +23,26 @@ export const cniPart = agentPart({
       if (tolerated.size < toleratedMax) tolerated.add(flaw);
       return true;
     };
-    const plugins = {
-      [cniSocket]: {
-        async answer(request: Uint8Array) {
-          const { CniPlugin } = await loadCniPlugin();
-          return new CniPlugin({
-            endpoints,
-            addresses,
-            networks,
-            store,
-            tolerates,
-            clock,
-            onDelegated,
-          }).answer(request);
-        },
-      },
-      [netavarkSocket]: {
-        async answer(request: Uint8Array) {
-          const { NetavarkPlugin } = await loadNetavark();
-          const ignoresOwnDns = !dataplane.view.isRaised;
-          return new NetavarkPlugin({ endpoints, networks, version, ignoresOwnDns }).answer(request);
-        },
-      },
+    const answer = async (request: Uint8Array) => {
+      const { CniPlugin } = await loadCniPlugin();
+      const podmanSettings = parts.hooks.find((hooks) => hooks.podmanSettings)?.podmanSettings;
+      const options = {
+        endpoints,
+        addresses,
+        networks,
+        store,
+        tolerates,
+        clock,
+        onDelegated,
+        podmanSettings,
+      };
+      return new CniPlugin(options).answer(request);
     };
     return {
       value: { tolerated },
       async serve() {
-        for (const [name, plugin] of Object.entries(plugins)) {
-          const answer = (request: Uint8Array) => plugin.answer(request);
-          const server = await CniServer.listen({ socketPath: join(runDir, name), clock, answer });
-          teardown.add(name, () => server.close());
-        }
+        const server = await CniServer.listen({ socketPath: join(runDir, cniSocket), clock, answer });
+        teardown.add(cniSocket, () => server.close());
       },
       async status(reason) {
         // The row `journal` reports failed writes, including this trial.
@@ -70,5 +58,5 @@ export const cniPart = agentPart({
       },
     };
   },
-  purge: ({ runDir }) => ({ files: [join(runDir, cniSocket), join(runDir, netavarkSocket)] }),
+  purge: ({ runDir }) => ({ files: [join(runDir, cniSocket)] }),
 });

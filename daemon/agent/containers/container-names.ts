@@ -15,7 +15,6 @@ import { Listeners } from "../../../base/listeners/index.ts";
 import type { DockerClient } from "../../../dns/index.ts";
 import type { AddressLease, NodeIpam } from "../../../ipam/index.ts";
 import {
-  type Attachment,
   containerName,
   containerNameCharsMax,
   type EndpointService,
@@ -51,7 +50,14 @@ export interface InspectedContainer {
   readonly labels?: Readonly<Record<string, string>>;
   readonly hasGateway?: true;
   readonly resolvConfPath?: string;
-  readonly attachments: readonly Pick<Attachment, "network" | "dockerNetwork" | "addresses" | "links">[];
+  readonly attachments: readonly {
+    readonly network: string;
+    /** Name of the network in the engine. */
+    readonly dockerNetwork?: string;
+    readonly addresses: readonly Ip[];
+    /** The names by which only this container knows others, as with `--link`. */
+    readonly links?: readonly { readonly alias: string; readonly name: string }[];
+  }[];
 }
 
 interface DockerName extends DockerClient {

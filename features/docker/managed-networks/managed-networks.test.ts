@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
-import type { EngineNetwork } from "../../../plugins/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import type { EngineNetwork } from "../engine/network.ts";
 import { ManagedNetworks, managedNetworkLimits } from "./managed-networks.ts";
 import { readManaged } from "./record.ts";
 

@@ -17,14 +17,11 @@ import { count, shellWord, someOf } from "../../../base/text/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import {
-  type EngineChange,
-  type EngineClient,
-  type EngineNetwork,
-  markOf,
-  swarmDriverName,
-} from "../../../plugins/index.ts";
+import { markOf } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
+import type { EngineChange } from "../registrar/registrar.ts";
 import {
   chooseLocal,
   configName,

@@ -8,7 +8,8 @@ import {
   journalPart,
   nodePart,
 } from "../../../daemon/agent/index.ts";
-import { isLeftOver, recordedMark } from "../../../plugins/index.ts";
+import { isLeftOver } from "../../../plugins/index.ts";
+import { recordedMark } from "../driver/recorded-mark.ts";
 import { enginePart } from "../engine-part.ts";
 import { dockerDriverPart, registrarPart } from "../part.ts";
 import type { ManagedNetworks } from "./managed-networks.ts";

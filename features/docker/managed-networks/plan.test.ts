@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
-import type { EngineNetwork, ListedContainer } from "../../../plugins/index.ts";
+import type { ListedContainer } from "../engine/listed-container.ts";
+import type { EngineNetwork } from "../engine/network.ts";
 import { creationBody, desiredNetwork, managedLabel, type Observed, planNetworks } from "./plan.ts";
 
 const v4 = parseCidr("10.50.0.0/16");

@@ -11,13 +11,10 @@ import { type Cidr, cidrFamily, cidrOverlaps, type Family } from "../../../base/
 import type { Problem } from "../../../base/problems/index.ts";
 import { shellWord, someOf } from "../../../base/text/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import {
-  createOption,
-  driverName,
-  type EngineNetwork,
-  type ListedContainer,
-  networkOption,
-} from "../../../plugins/index.ts";
+import { driverName } from "../driver/docker-driver.ts";
+import { createOption, networkOption } from "../driver/network-options.ts";
+import type { ListedContainer } from "../engine/listed-container.ts";
+import type { EngineNetwork } from "../engine/network.ts";
 
 /** Marks the Docker networks that an agent has created. Released. */
 export const managedLabel = "heddle.managed";

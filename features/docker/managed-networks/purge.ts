@@ -11,13 +11,9 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
 import type { Purge, PurgeContext } from "../../../daemon/agent/index.ts";
 import { dockerSocket } from "../../../daemon/process/index.ts";
-import {
-  EngineClient,
-  engineSocket,
-  findEngine,
-  loadRemovalPlugin,
-  swarmDriverName,
-} from "../../../plugins/index.ts";
+import { EngineClient } from "../engine/engine-client.ts";
+import { swarmDriverName } from "../engine/network.ts";
+import { engineSocket, findEngine } from "../engine-dns/engine-process.ts";
 import { rememberedSockets } from "../plugin-socket.ts";
 import { swarmSteps } from "../swarm/purge.ts";
 import { containersIn, isManaged } from "./plan.ts";
@@ -45,7 +41,9 @@ export async function purgeNetworks(
       };
       try {
         // The list needs the driver too, because an engine that is starting serves no request before it has the plugin.
-        return await (isDryRun ? undo() : (await loadRemovalPlugin()).withRemovalPlugin(pluginSockets, undo));
+        return await (isDryRun
+          ? undo()
+          : (await import("../driver/removal-plugin.ts")).withRemovalPlugin(pluginSockets, undo));
       } catch (error) {
         if (!isFabricError(error, "DOCKER_ENGINE_UNREACHABLE")) throw error;
         const later = (name: string) =>

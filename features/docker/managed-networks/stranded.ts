@@ -4,7 +4,8 @@
  */
 import type { Problem } from "../../../base/problems/index.ts";
 import { shellWord, someOf } from "../../../base/text/index.ts";
-import type { EngineNetwork, ListedContainer } from "../../../plugins/index.ts";
+import type { ListedContainer } from "../engine/listed-container.ts";
+import type { EngineNetwork } from "../engine/network.ts";
 
 /** Returns one problem per network. */
 export function strandedProblems(

@@ -15,7 +15,8 @@ import { detach } from "../../../base/defects/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { Datagram, DatagramSender, Kernel, TimedElement } from "../../../kernel/index.ts";
 import { TableKeeper } from "../../../overlay/index.ts";
-import { type ContainerFacts, hasOwnDns } from "../../../plugins/index.ts";
+import { hasOwnDns } from "../engine-dns/other-resolvers.ts";
+import type { ContainerFacts } from "../registrar/facts.ts";
 import { ownDnsLimits } from "./limits.ts";
 import { logGroup, ownDnsTable, passedHopLimit, type SetName, timed } from "./table.ts";
 

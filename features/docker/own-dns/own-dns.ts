@@ -8,14 +8,11 @@ import type { Ip } from "../../../base/addr/index.ts";
 import { Runner } from "../../../base/clock/index.ts";
 import { readJson, writeJson } from "../../../daemon/agent/index.ts";
 import type { Teardown } from "../../../daemon/process/index.ts";
-import {
-  type ContainerFacts,
-  type EngineClient,
-  findEngine,
-  hasOwnDns,
-  ownServersIn,
-} from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
+import { findEngine } from "../engine-dns/engine-process.ts";
+import { hasOwnDns } from "../engine-dns/other-resolvers.ts";
+import { type ContainerFacts, ownServersIn } from "../registrar/facts.ts";
 import type { Diversion, DiversionOptions } from "./diversion.ts";
 
 const usedKey = "docker-own-dns";

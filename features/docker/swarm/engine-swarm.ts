@@ -2,7 +2,8 @@
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
-import { type EngineClient, type EngineNetwork, swarmDriverName } from "../../../plugins/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 
 export type SwarmEngine = Pick<EngineClient, "read">;
 

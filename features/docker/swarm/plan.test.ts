@@ -3,7 +3,7 @@ import { parseCidr } from "../../../base/addr/index.ts";
 import { tenantLabel } from "../../../base/tenancy/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
-import { type EngineNetwork, swarmDriverName } from "../../../plugins/index.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import { chooseLocal, configName, planSwarm, type SwarmObserved, type SwarmState } from "./plan.ts";
 
 const subnets = [parseCidr("10.50.0.0/16")];

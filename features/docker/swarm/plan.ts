@@ -16,7 +16,8 @@ import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import { shellWord, someOf } from "../../../base/text/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import { type EngineNetwork, markOption, networkOption, swarmDriverName } from "../../../plugins/index.ts";
+import { markOption, networkOption } from "../driver/network-options.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import {
   containersIn,
   creationBody,

@@ -5,7 +5,8 @@
 import { systemClock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
-import { type EngineClient, swarmDriverName } from "../../../plugins/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
+import { swarmDriverName } from "../engine/network.ts";
 import { containersIn } from "../managed-networks/plan.ts";
 import { pluginPath, readMembership, readPlugin, readSwarmNetworks } from "./engine-swarm.ts";
 import { configuredName, isOwnConfig } from "./plan.ts";

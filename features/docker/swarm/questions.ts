@@ -13,8 +13,8 @@ import {
   swarmQuestion,
   swarmQuestionShape,
 } from "../../../daemon/process/index.ts";
-import type { EngineClient } from "../../../plugins/index.ts";
 import type { NodeRecord } from "../../../registry/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
 import { type Membership, readMembership, readSwarmNetworks } from "./engine-swarm.ts";
 
 export const swarmQuestionLimits = {

@@ -6,12 +6,8 @@
  */
 import type { Problem } from "../../../base/problems/index.ts";
 import { someOf } from "../../../base/text/index.ts";
-import {
-  type EngineClient,
-  type EngineNetwork,
-  loadSwarmPlugin,
-  swarmDriverName,
-} from "../../../plugins/index.ts";
+import type { EngineClient } from "../engine/engine-client.ts";
+import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import {
   type Manager,
   type PluginState,
@@ -110,7 +106,7 @@ export class SwarmNode {
       case "remove":
         return engine.change("DELETE", `/networks/${step.id}`, undefined, signal);
       case "install plugin": {
-        const archive = await (await loadSwarmPlugin()).swarmPluginArchive();
+        const archive = await (await import("../driver/swarm-plugin.ts")).swarmPluginArchive();
         return engine.change("POST", `/plugins/create?name=${swarmDriverName}`, archive, signal);
       }
       case "enable plugin":

@@ -5,13 +5,17 @@
  */
 import { type ApiHandler, type ApiRequest, loadOpenAccess } from "../../../api/index.ts";
 import { agentPart, connectionPart, dataplanePart, loadDefaultToken } from "../../../daemon/agent/index.ts";
-import type { Registrar } from "../../../plugins/index.ts";
 import { openBorrowersShare, openReadersShare, openServicesShare } from "../shares.ts";
 
 /** Maximum number of names per cause in the node's report. */
 const namesMax = 20;
 
-type Follower = Pick<Registrar, "replan" | "ignoredRequests">;
+/** The registrar of an engine's services. */
+interface Follower {
+  replan(): void;
+  /** Returns the names of the containers whose requests end with the finish, by cause. */
+  ignoredRequests(): Readonly<Record<"variables" | "images" | "checks", readonly string[]>>;
+}
 
 export interface OpenServices {
   isOpen(): boolean;

@@ -3,17 +3,41 @@ import type { Ip } from "../../../base/addr/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { Dataplane } from "../../../daemon/agent/index.ts";
 import { type EndpointSpec, hasSegment, hostInterfaceName } from "../../../overlay/index.ts";
-import type { AttachRequest, DockerLabels, Endpoint } from "../../../plugins/index.ts";
+import type { AttachRequest, Endpoint } from "../../../plugins/index.ts";
 import { nodeLabels, nodesNetwork } from "../../../policy/index.ts";
 import { policyClusterKey } from "../../../registry/index.ts";
 import type { PolicyEndpoint } from "../kernel/filter-input.ts";
 import type { NodePods } from "./node-pods.ts";
 
+type Labels = Readonly<Record<string, string>>;
+
+/** The labels that only a container's engine knows, by the id of its endpoint. */
+export interface LabelSource {
+  of(id: string): Labels | undefined;
+  /** Returns the labels without those of the image. */
+  ownOf(id: string): Labels | undefined;
+  /** Returns the labels of the containers that share this one's address. */
+  membersOf(id: string): readonly Labels[] | undefined;
+  ids(): readonly string[];
+  forget(ids: readonly string[]): void;
+  onChange(listener: () => void): () => void;
+}
+
+const none = () => undefined;
+export const withoutEngine: LabelSource = {
+  of: none,
+  ownOf: none,
+  membersOf: none,
+  ids: () => [],
+  forget: none,
+  onChange: () => none,
+};
+
 export interface LocalEndpointsOptions {
   readonly node: string;
   readonly fabric: ViewHandle;
   readonly dataplane: Dataplane;
-  readonly labels: DockerLabels;
+  readonly labels: LabelSource;
   readonly pods: NodePods;
   /** Whether the kernel's table restricts an address. */
   readonly isRestricted: (ip: Ip) => boolean;
@@ -121,7 +145,7 @@ export class LocalEndpoints {
 
 type EndpointLabels = Pick<PolicyEndpoint, "labels" | "ownLabels" | "memberLabels">;
 
-export function labelsOfEndpoint(request: AttachRequest, known: DockerLabels): EndpointLabels {
+export function labelsOfEndpoint(request: AttachRequest, known: LabelSource): EndpointLabels {
   const { origin, containerId: id, podman, labels = noLabels } = request;
   const memberLabels = known.membersOf(id);
   if (origin.plugin === "docker") return { labels: known.of(id), ownLabels: known.ownOf(id), memberLabels };

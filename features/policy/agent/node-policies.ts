@@ -17,7 +17,7 @@ import type { Log, Teardown } from "../../../daemon/process/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { type EndpointSpec, hasSegment, type KernelFailure } from "../../../overlay/index.ts";
-import type { AttachRequest, DockerLabels } from "../../../plugins/index.ts";
+import type { AttachRequest } from "../../../plugins/index.ts";
 import { GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
 import { clusterPoliciesPrefix, networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
 import { levelKey } from "../../../store/index.ts";
@@ -26,6 +26,7 @@ import { PolicyFilter } from "../kernel/policy-filter.ts";
 import { awaitMembers } from "./await-members.ts";
 import { type FabricPolicies, readFabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";
+import type { LabelSource } from "./local-endpoints.ts";
 import { LocalEndpoints } from "./local-endpoints.ts";
 import type { NodePods, PodSource } from "./node-pods.ts";
 import { PeerMembers } from "./peer-members.ts";
@@ -41,7 +42,7 @@ export interface NodePoliciesOptions {
   readonly client: Pick<ControlClient, "subscribe" | "state">;
   readonly fabric: ViewHandle;
   readonly dataplane: Dataplane;
-  readonly labels: DockerLabels;
+  readonly labels: LabelSource;
   readonly pods: NodePods;
   /** Undefined on a node that belongs to no cluster. */
   readonly podSource: PodSource | undefined;

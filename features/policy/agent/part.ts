@@ -9,14 +9,16 @@ import {
   nodePart,
 } from "../../../daemon/agent/index.ts";
 import { isGroupNetwork, peerGroupsOf } from "../../../policy/index.ts";
-import { containersPart } from "../../docker/part.ts";
 import { declared } from "../declared.ts";
+import { type LabelSource, withoutEngine } from "./local-endpoints.ts";
 import { NodePods, type PodSource } from "./node-pods.ts";
 import { type NameSource, NodePolicies } from "./node-policies.ts";
 import { PeerRegistrations } from "./peer-registrations.ts";
 
 declare module "../../../daemon/agent/index.ts" {
   interface AgentHooks {
+    /** At most one part has this hook, and it precedes the part `policies`. */
+    readonly containerLabels?: LabelSource;
     /** Makes the node enforce the policies of a cluster. At most one part has this hook, and it precedes the part `policies`. */
     readonly podSource?: PodSource;
     /** Gives rules by DNS name their addresses. At most one part has this hook. */
@@ -32,12 +34,11 @@ export const policyPart = agentPart({
     journal: journalPart,
     connection: connectionPart,
     dataplane: dataplanePart,
-    docker: containersPart,
     names: containerNamesPart,
   },
   async open(
     { options, kernel, clock, log, teardown, parts },
-    { node: { name: node }, journal, connection, dataplane, docker: { labels }, names },
+    { node: { name: node }, journal, connection, dataplane, names },
   ) {
     const { client, fabric, recordsChanged } = connection;
     const peers = new PeerRegistrations({ node, clock, client, onChange: recordsChanged });
@@ -50,7 +51,7 @@ export const policyPart = agentPart({
       client,
       fabric,
       dataplane,
-      labels,
+      labels: parts.earlier("containerLabels")[0] ?? withoutEngine,
       pods,
       podSource: parts.earlier("podSource")[0],
       learnedNames: () => parts.hooks.find((hooks) => hooks.learnedNames)?.learnedNames,

@@ -1,7 +1,8 @@
 /** Lists what the finish of the upgrade changes for the containers of this node. */
 import type { ContainerNames, Dataplane } from "../../../daemon/agent/index.ts";
-import { containerName, type DockerLabels, loadInstalledLists } from "../../../plugins/index.ts";
+import { containerName, loadInstalledLists } from "../../../plugins/index.ts";
 import { applying, type FurtherLabels, GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
+import type { DockerLabels } from "../../docker/registrar/docker-labels.ts";
 import { labelsOfEndpoint } from "../../policy/agent/local-endpoints.ts";
 import type { RuntimeChanges } from "../question.ts";
 

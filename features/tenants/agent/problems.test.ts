@@ -3,14 +3,15 @@ import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { ownersIn } from "../../../daemon/agent/tenants/tenant-report.ts";
-import type { AttachRequest, ContainerFacts } from "../../../plugins/index.ts";
+import type { AttachRequest } from "../../../plugins/index.ts";
 import { twoTenants } from "../../../test/fixtures/two-tenants.ts";
 import { differenceRows } from "../../docker/differences.ts";
+import { podmanTenantProblems } from "../../docker/podman/podman-rows.ts";
+import type { ContainerFacts } from "../../docker/registrar/facts.ts";
 import { containerProblems } from "../../docker/tenant-problems.ts";
 import { EgressReport } from "../../egress-names/egress-report.ts";
 import { tenantPortConflicts } from "../../host-ports/port-conflicts.ts";
 import { failingPeers } from "../../peers/agent/gateway-words.ts";
-import { podmanTenantProblems } from "../../podman/podman-rows.ts";
 
 const owners = ownersIn(twoTenants);
 const addresses = { physics: "10.60.0.5", genomics: "10.61.0.5", default: "10.9.0.5" } as const;

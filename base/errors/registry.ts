@@ -12,7 +12,6 @@ import { cniCodes } from "./codes/cni.ts";
 import { controlCodes } from "./codes/control.ts";
 import { daemonCodes } from "./codes/daemon.ts";
 import { dnsCodes } from "./codes/dns.ts";
-import { dockerCodes } from "./codes/docker.ts";
 import { endpointCodes } from "./codes/endpoint.ts";
 import { etcdCodes } from "./codes/etcd.ts";
 import { filesCodes } from "./codes/files.ts";
@@ -21,7 +20,6 @@ import { ipamCodes } from "./codes/ipam.ts";
 import { kernelCodes } from "./codes/kernel.ts";
 import { overlayCodes } from "./codes/overlay.ts";
 import { policyCodes } from "./codes/policy.ts";
-import { registrarCodes } from "./codes/registrar.ts";
 import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
 import { storeCodes } from "./codes/store.ts";
@@ -36,7 +34,6 @@ const ofModules = {
   ...controlCodes,
   ...daemonCodes,
   ...dnsCodes,
-  ...dockerCodes,
   ...endpointCodes,
   ...etcdCodes,
   ...filesCodes,
@@ -45,7 +42,6 @@ const ofModules = {
   ...kernelCodes,
   ...overlayCodes,
   ...policyCodes,
-  ...registrarCodes,
   ...registryCodes,
   ...renderCodes,
   ...storeCodes,

@@ -83,9 +83,14 @@ export function nftTables(): string[] {
   return find(files, /family: "(?:inet|bridge)",\s+name: "(heddle\w*)"/g);
 }
 
+/** Returns `overlay`, and the halves of the features that program the kernel. */
+function kernelCode() {
+  return files.filter(({ path }) => /^(overlay|features\/[^/]+\/(kernel|monitor))\//.test(path));
+}
+
 /** Returns whole names and prefixes alike. */
 export function interfaceNames(): string[] {
-  const overlay = [...below("overlay/"), ...below("features/peers/")];
+  const overlay = [...kernelCode(), ...below("features/peers/")];
   return [
     ...find(overlay, /"(h[dp][a-z]*|heddle[a-z\d]+)"/g),
     ...find(overlay, /`\$\{hostPrefix\}([a-z]+)/g).map((suffix) => `hd${suffix}`),
@@ -98,7 +103,7 @@ export function routingTables(): string[] {
 }
 
 export function rulePriorities(): string[] {
-  const overlay = below("overlay/");
+  const overlay = kernelCode();
   const declarations = /const \w*[rR]ulePriority = \{(.*?)\}/gs;
   const absolute = findWithin(overlay, declarations, /: (\d+)/g);
   const first = Math.min(...absolute.map(Number));
@@ -106,9 +111,9 @@ export function rulePriorities(): string[] {
   return [...absolute, ...relative.map((distance) => `${first - Number(distance)}`)];
 }
 
-/** Returns the last segment of each path. Only `overlay` writes sysctls. */
+/** Returns the last segment of each path. */
 export function sysctls(): string[] {
-  const overlay = below("overlay/");
+  const overlay = kernelCode();
   return [
     ...find(overlay, /"ipv[46]\/(\w+)"/g, /"(nf_conntrack_\w+|bridge-nf-[\w-]+)"/g),
     ...findWithin(overlay, /\[["`]ipv(?:[46]|\$\{family\})["`],(.*?)\]/g, /"(?!(?:conf|neigh|all)")(\w+)"/g),

@@ -52,7 +52,7 @@ const sections: readonly Section[] = [
   { heading: "peers", folder: "features/peers/", names: ["peerLimits"] },
   { heading: "routes", folder: "features/routes/", names: ["routeLimits"] },
   { heading: "cli", folder: "cli/", names: ["reloadTimeoutMs"] },
-  { heading: "cli: policy suggest", folder: "cli/", names: ["suggestLimits"] },
+  { heading: "cli: policy suggest", folder: "features/policy/", names: ["suggestLimits"] },
   { heading: "cli: lock", folder: "cli/", names: ["lockLimits"] },
   {
     heading: "control: server",
@@ -121,7 +121,7 @@ const sections: readonly Section[] = [
   { heading: "kubernetes", folder: "features/kubernetes/client/", names: ["kubernetesLimits"] },
   {
     heading: "overlay",
-    folder: "overlay/",
+    folder: ["overlay/", "features/"],
     names: [
       "filterRetryMs",
       "reconcilerDefaults",
@@ -152,7 +152,7 @@ const sections: readonly Section[] = [
   { heading: "plugins: CNI", folder: "plugins/", names: ["cniServerLimits"] },
   {
     heading: "plugins: Docker",
-    folder: "plugins/",
+    folder: "features/docker/",
     names: [
       "dockerPluginLimits",
       "dockerJournalLimits",
@@ -166,9 +166,9 @@ const sections: readonly Section[] = [
     ],
   },
   { heading: "plugins: endpoints", folder: "plugins/", names: ["endpointLimits"] },
-  { heading: "plugins: engine", folder: "plugins/", names: ["engineLimits"] },
-  { heading: "plugins: podman", folder: "plugins/", names: ["podmanLimits"] },
-  { heading: "plugins: registrar", folder: "plugins/", names: ["registrarLimits"] },
+  { heading: "plugins: engine", folder: "features/docker/", names: ["engineLimits"] },
+  { heading: "plugins: podman", folder: "features/docker/", names: ["podmanLimits"] },
+  { heading: "plugins: registrar", folder: "features/docker/", names: ["registrarLimits"] },
   { heading: "registry: agent", folder: "registry/", names: ["defaultAgentLimits"] },
   { heading: "registry: server", folder: "registry/", names: ["registryLimits", "publicAddressesMax"] },
   { heading: "render", folder: "render/", names: ["renderLimits"] },

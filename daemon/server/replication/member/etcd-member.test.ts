@@ -57,10 +57,11 @@ describe("members of etcd", () => {
       await using lab = new EtcdMembers(31);
       await lab.three();
       await put(await lab.store(1), "a");
-      const [s1, s2, s3] = [lab.server(1), lab.server(2), lab.server(3)];
+      const s1 = lab.server(1);
+const s3 = lab.server(3);
       const before = s1.record.authority;
       const failing = s1.replaceAuthority(await s1.members(), async (_, next) => {
-        s2.expectAuthority(next);
+lab.server(2).expectAuthority(next);
         throw new Error("s3 did not store it");
       });
       await expect(failing).rejects.toThrow("s3 did not store it");

@@ -58,10 +58,10 @@ describe("members of etcd", () => {
       await lab.three();
       await put(await lab.store(1), "a");
       const s1 = lab.server(1);
-const s3 = lab.server(3);
+      const s3 = lab.server(3);
       const before = s1.record.authority;
       const failing = s1.replaceAuthority(await s1.members(), async (_, next) => {
-lab.server(2).expectAuthority(next);
+        lab.server(2).expectAuthority(next);
         throw new Error("s3 did not store it");
       });
       await expect(failing).rejects.toThrow("s3 did not store it");

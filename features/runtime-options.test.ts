@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bridgeOptionsIn, unfollowedOptions } from "../features/docker/driver/bridge-options.ts";
-import { acceptedOptions, networkOptions } from "../features/docker/driver/network-options.ts";
-import { podmanOptions } from "../features/docker/netavark/messages.ts";
-import { followedKeys } from "./cni/config-keys.ts";
+import { followedKeys } from "../plugins/cni/config-keys.ts";
+import { bridgeOptionsIn, unfollowedOptions } from "./docker/driver/bridge-options.ts";
+import { acceptedOptions, networkOptions } from "./docker/driver/network-options.ts";
+import { podmanOptions } from "./docker/netavark/messages.ts";
 
 const bridge = "com.docker.network.bridge.";
 const read = (options: object) => networkOptions({ "com.docker.network.generic": options });
@@ -50,10 +50,20 @@ test("Docker's driver accepts only options that it reads", () => {
 });
 
 test.each([
-  ["CNI", ["cni/plugin.ts", "cni/list-network.ts"], followedKeys.top, ["type", "capabilities"]],
-  ["CNI's ipam", ["cni/plugin.ts", "cni/list-network.ts"], followedKeys.ipam, ["type"]],
-  ["CNI's capabilities", ["cni/plugin.ts", "cni/config.ts"], followedKeys.runtimeConfig, []],
-  ["netavark", ["netavark/plugin.ts"], Object.keys(podmanOptions.shape), []],
+  [
+    "CNI",
+    ["../plugins/cni/plugin.ts", "../plugins/cni/list-network.ts"],
+    followedKeys.top,
+    ["type", "capabilities"],
+  ],
+  ["CNI's ipam", ["../plugins/cni/plugin.ts", "../plugins/cni/list-network.ts"], followedKeys.ipam, ["type"]],
+  [
+    "CNI's capabilities",
+    ["../plugins/cni/plugin.ts", "../plugins/cni/config.ts"],
+    followedKeys.runtimeConfig,
+    [],
+  ],
+  ["netavark", ["docker/netavark/plugin.ts"], Object.keys(podmanOptions.shape), []],
 ])("the code reads each key of %s", (_, files, keys, ofRuntime: readonly string[]) => {
   const code = files.map((file) => readFileSync(join(import.meta.dirname, file), "utf8")).join("\n");
   const isRead = (key: string) =>

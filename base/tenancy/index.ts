@@ -12,6 +12,7 @@
  */
 export { MachineView } from "./machine-view.ts";
 export {
+  fabricSettings,
   firstGeneration,
   nameInTenant,
   type OwnedNetwork,

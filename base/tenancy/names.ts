@@ -49,3 +49,7 @@ export function nameInTenant(tenant: string, name: string): string {
 function among(tenants: TenantNames, name: string): string | undefined {
   return tenants.has(name) ? name : undefined;
 }
+
+/** The row of the table of ownership for the records and rules that only the operator has. */
+export const fabricSettings =
+  "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric";

@@ -1,7 +1,14 @@
 /** The declarations of service addresses and public addresses. */
+
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export const declared = {
+  keys: {
+    "a service address": ["service-addresses/names/"],
+    "a public address": ["service-addresses/public/"],
+    [fabricSettings]: ["service-addresses/ranges"],
+  },
   tables: {
     services: { family: "inet", name: "heddle_services", holds: "a service address" },
   } as const,

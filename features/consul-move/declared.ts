@@ -1,14 +1,16 @@
 /** The declarations of the move from Consul. */
+
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export const declared = {
+  keys: { [fabricSettings]: ["consul-move/"] },
   tables: {
     redirect: {
       family: "inet",
       name: "heddle_consul",
-      holds:
-        "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric",
+      holds: fabricSettings,
     },
   } as const,
   problems: {

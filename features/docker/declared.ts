@@ -1,6 +1,8 @@
 /** The declarations of Docker. */
+
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 const lacksNetwork = {
   summary: (names: string) =>
@@ -9,6 +11,10 @@ const lacksNetwork = {
 };
 
 export const declared = {
+  keys: {
+    "a container, with its address, names and labels": ["docker/", "endpoint-labels/", "endpoint-members/"],
+    [fabricSettings]: ["image-requests/"],
+  },
   tables: {
     ownDns: {
       family: "inet",

@@ -3,6 +3,7 @@ import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  keys: { "a peer": ["peers/"] },
   tables: {
     router: { family: "inet", name: "heddle_peers", holds: "a peer" },
   } as const,

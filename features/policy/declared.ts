@@ -1,7 +1,14 @@
 /** The declarations of network policies. */
+
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export const declared = {
+  keys: {
+    "a container, with its address, names and labels": ["endpoint-pods/"],
+    "a network policy": ["network-policies/", "policy-changes/"],
+    [fabricSettings]: ["cluster-policies/"],
+  },
   tables: {
     packets: { family: "inet", name: "heddle_policy", holds: "a network policy", refuses: true },
     frames: { family: "bridge", name: "heddle_policy", holds: "a network policy", refuses: true },

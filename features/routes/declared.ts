@@ -1,8 +1,11 @@
 /** The declarations of routes. */
+
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export const declared = {
+  keys: { [fabricSettings]: ["routes"] },
   problems: {
     /** No gateway of a route answers this node. */
     "route-without-gateway": {

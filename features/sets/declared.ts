@@ -3,6 +3,7 @@ import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  keys: { "a set": ["sets/"] },
   problems: {
     /** A member of a set cannot be restored. */
     "set-not-restored": { forOwner: {} },

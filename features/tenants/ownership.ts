@@ -5,6 +5,7 @@
  * test/rules/ownership.test.ts fails for a prefix of records, or a declared table of nftables, that has no row here. A row with `holdings`
  * needs its readers in server/holdings.ts, by which `heddle tenant rm` lists and removes the entries.
  */
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export interface OwnedKind {
   readonly what: string;
@@ -12,7 +13,7 @@ export interface OwnedKind {
   readonly seenBy: string;
   /** When the tenant is removed, or gives the thing up. */
   readonly atEnd: string;
-  /** The keys of its records, or their prefixes, in the store and in the journals of agents. */
+  /** The keys of its records, or their prefixes, in the store and in the journals of agents. A feature declares its own. */
   readonly keys?: readonly string[];
   readonly holdings?: readonly string[];
 }
@@ -48,7 +49,6 @@ export const ownedKinds = [
       "catalog/coordinates/",
       "live/",
       "reports/nodes/",
-      "wireguard-keys/",
       "trust/departed/",
       "trust/ephemeral-nodes/",
       "trust/ephemeral-tokens/",
@@ -82,12 +82,8 @@ export const ownedKinds = [
       "ipam/statics/",
       "ipam/vacated/",
       "cut-off/",
-      "docker/",
       "docker-names/",
       "endpoint/",
-      "endpoint-labels/",
-      "endpoint-members/",
-      "endpoint-pods/",
       "leases/",
     ],
   },
@@ -134,7 +130,6 @@ export const ownedKinds = [
     seenBy: "those who see the service",
     atEnd:
       "No other tenant gets it for a day, nor does a successor, unless the range is full and the tenant reserves more than its share. The loss of the store ends that time.",
-    keys: ["service-addresses/names/"],
   },
   {
     what: "a public address",
@@ -142,7 +137,6 @@ export const ownedKinds = [
     seenBy: "those who see the service",
     atEnd:
       "No other tenant gets it for a day, nor does a successor. After the loss of the store, the nodes bring back its owner.",
-    keys: ["service-addresses/public/"],
     holdings: ["public address"],
   },
   {
@@ -183,7 +177,6 @@ export const ownedKinds = [
     owner: "the tenant of its network",
     seenBy: itsTenant,
     atEnd: removed,
-    keys: ["network-policies/", "policy-changes/"],
     holdings: ["policy"],
   },
   {
@@ -191,10 +184,9 @@ export const ownedKinds = [
     owner: "the tenant of its network",
     seenBy: itsTenant,
     atEnd: removed,
-    keys: ["peers/"],
     holdings: ["peer"],
   },
-  { what: "a set", owner: byPrefix, seenBy: itsTenant, atEnd: removed, keys: ["sets/"], holdings: ["set"] },
+  { what: "a set", owner: byPrefix, seenBy: itsTenant, atEnd: removed, holdings: ["set"] },
   {
     what: "an export, and the remembered failover policy of a service",
     owner: "the operator exports, and `*` leaves out the services of tenants",
@@ -251,7 +243,7 @@ export const ownedKinds = [
     keys: ["reports/backups"],
   },
   {
-    what: "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric",
+    what: fabricSettings,
     owner: "the operator",
     seenBy: "no tenant, apart from the addresses of the servers",
     atEnd: "It stays.",
@@ -263,11 +255,6 @@ export const ownedKinds = [
       "acl/dns-rights",
       "acl/policies/",
       "acl/policy-names/",
-      "bgp/peers/",
-      "cluster-policies/",
-      "consul-move/",
-      "image-requests/",
-      "open-access/",
       "federation/links/",
       "ipam/given-up/",
       "ipam/lease-lengths",
@@ -282,16 +269,13 @@ export const ownedKinds = [
       "reports/clocks/",
       "reports/etcd/",
       "reports/servers/",
-      "routes",
       "running-time",
       "servers/",
-      "service-addresses/ranges",
       "trust/authority",
       "trust/encryption",
       "trust/intended-servers",
       "trust/relays",
       "trust/server-tokens/",
-      "upgrade/",
       "views/",
     ],
   },

@@ -1,8 +1,11 @@
 /** The declarations of upgrades. */
+
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { fabricSettings } from "../../base/tenancy/index.ts";
 
 export const declared = {
+  keys: { [fabricSettings]: ["upgrade/"] },
   problems: {
     /** All hosts run this release, but `heddle upgrade finish` has not run, or was interrupted. */
     "upgrade-unfinished": { explainedBy: ["recovery-running"] },

@@ -2,6 +2,7 @@
 import type { ProblemDeclarations } from "../../base/problems/index.ts";
 
 export const declared = {
+  keys: { "a machine, with its join token, certificate and report": ["wireguard-keys/"] },
   problems: {
     /** Packets of containers pass without encryption between public addresses, or in a fabric with a tenant's machine. */
     "path-unencrypted": {},

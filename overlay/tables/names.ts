@@ -4,6 +4,7 @@
  *
  * Only a declared table is ever changed or removed. A diagnosis, which knows no features, goes by the reserved name.
  */
+import { fabricSettings } from "../../base/tenancy/index.ts";
 import type { NftTopic } from "../../kernel/index.ts";
 
 export interface TableName {
@@ -34,8 +35,7 @@ export const coreTables = {
   etcd: {
     family: "inet",
     name: "heddle_etcd",
-    holds:
-      "the servers, links, BGP peers, routes, ACL policies, login methods, and the settings of the fabric",
+    holds: fabricSettings,
   },
 } as const satisfies Record<string, DeclaredTable>;
 

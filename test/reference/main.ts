@@ -1,7 +1,11 @@
-/** `npm run docs [-- NAME…]`: writes the generated pages of docs/reference. */
+/** `npm run docs [-- NAME…]`: writes the list of the features' declarations, and the generated pages of docs/reference. */
 import { writeFileSync } from "node:fs";
-import { declarationJsonSchema } from "../../features/sets/declaration/index.ts";
-import { generatePage, pageNames, pagePath } from "./generate.ts";
+import { featureList, featureListPath } from "./feature-list.ts";
+
+// The pages are made from this list, so it is written before their code loads.
+writeFileSync(featureListPath, featureList());
+const { declarationJsonSchema } = await import("../../features/sets/declaration/index.ts");
+const { generatePage, pageNames, pagePath } = await import("./generate.ts");
 
 const selected = process.argv.slice(2);
 const unknown = selected.filter((name) => !pageNames.includes(name));

@@ -1,11 +1,12 @@
 /**
- * A new kind of record, or a new table of nftables, needs its row in features/tenants/ownership.ts. This reads the keys that the
+ * A new kind of record, or a new table of nftables, needs a row of features/tenants/ownership.ts, which a feature names in its `declared.ts`.
+ * This reads the keys that the
  * source names; test/long/tenant-restore.test.ts also compares the table with the store of a running fabric.
  */
 import { expect, test } from "vitest";
 import { type OwnedKind, ownedKinds } from "../../features/tenants/ownership.ts";
 import { ownTables } from "../fixtures/nft-tables.ts";
-import { hasOwner, ownedKeys } from "../fixtures/owned-keys.ts";
+import { declaredKeys, hasOwner, ownedKeys } from "../fixtures/owned-keys.ts";
 import { productFiles } from "./source-files.ts";
 
 /** Texts that look like keys: the store's own prefix, a name of a view, an owner of public addresses, and a range that is always empty. */
@@ -48,7 +49,8 @@ test("every kind of holdings in the table has its reader for the removal of a te
   expect(read.toSorted()).toEqual(ownedKinds.flatMap(({ holdings = [] }: OwnedKind) => holdings).toSorted());
 });
 
-test("every table of nftables has a row in the table of ownership", () => {
+test("every declared table of nftables and every declared key has a row in the table of ownership", () => {
   const rows: readonly string[] = ownedKinds.map(({ what }) => what);
   expect(ownTables.filter(({ holds }) => !rows.includes(holds))).toEqual([]);
+  expect(declaredKeys.filter(([row]) => !rows.includes(row))).toEqual([]);
 });

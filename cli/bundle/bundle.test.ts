@@ -1,4 +1,6 @@
 /** Runs on a copy of the project, so that the tests can edit its sources. */
+
+import { spawnSync } from "node:child_process";
 import {
   cpSync,
   globSync,
@@ -176,6 +178,19 @@ describe("the bundle", () => {
     const { stderr } = heddle("status", "--run-dir", root);
     expect(stderr).toContain("throwsHere is not defined");
     expect(stderr).toMatch(new RegExp(`at .*status.*/cli/commands/status\\.ts:${line}\\b`));
+  });
+
+  test("reads the map of a chunk once for a burst of stack traces", () => {
+    const script = `
+      const fs = require("node:fs"), read = fs.readFileSync, chunk = process.argv[1];
+      require(chunk);
+      let reads = 0;
+      fs.readFileSync = (path, ...rest) => ((reads += path.endsWith(".map")), read(path, ...rest));
+      const frame = { getFileName: () => chunk, getLineNumber: () => 1, getColumnNumber: () => 1 };
+      for (let i = 0; i < 100; i++) Error.prepareStackTrace(new Error(), [frame, frame]);
+      console.log(reads);`;
+    const { stdout } = spawnSync(process.execPath, ["-e", script, join(chunksFolder(), "launch.cjs")]);
+    expect(String(stdout)).toBe("1\n");
   });
 
   test("runs a server, whose disk thread and regular expressions are bundled too", async () => {

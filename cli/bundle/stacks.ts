@@ -7,6 +7,10 @@ import { SourceMap } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
+/** Errors come in bursts, and grpc-js reads the stack of each failed call. Decoding a map takes up to 10 ms. */
+const keptMs = 10_000;
+const maps = new Map<string, SourceMap>();
+
 Error.prepareStackTrace = (error, frames) =>
   [Error.prototype.toString.call(error), ...frames.map((frame) => `    at ${inSources(frame)}`)].join("\n");
 
@@ -17,7 +21,7 @@ function inSources(frame: NodeJS.CallSite): string {
   const column = frame.getColumnNumber() ?? 1;
   if (!chunk?.startsWith(import.meta.dirname)) return text;
   try {
-    const origin = new SourceMap(JSON.parse(readFileSync(`${chunk}.map`, "utf8"))).findOrigin(line, column);
+    const origin = mapOf(chunk).findOrigin(line, column);
     if (!("fileName" in origin)) return text;
     const source = pathToFileURL(join(import.meta.dirname, "..", "..", "..", origin.fileName)).href;
     return text.replace(`${chunk}:${line}:${column}`, () => `${source}:${origin.lineNumber}`);
@@ -25,4 +29,12 @@ function inSources(frame: NodeJS.CallSite): string {
     // An upgrade has removed the map.
     return text;
   }
+}
+
+function mapOf(chunk: string): SourceMap {
+  return maps.getOrInsertComputed(chunk, () => {
+    const map = new SourceMap(JSON.parse(readFileSync(`${chunk}.map`, "utf8")));
+    setTimeout(() => maps.delete(chunk), keptMs).unref();
+    return map;
+  });
 }

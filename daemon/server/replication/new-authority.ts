@@ -5,11 +5,12 @@
  *
  * Always holds: no member switches before all have the next authority on disk, so a kill at any step loses none of them.
  */
-import { createPrivateKey, createPublicKey } from "node:crypto";
+import { createPrivateKey, type KeyObject } from "node:crypto";
 import { CompactEncrypt, compactDecrypt } from "jose";
 import type { Clock } from "../../../base/clock/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
-import type { EtcdAuthority } from "./member/certificates.ts";
+import { etcdPorts } from "./member/addresses.ts";
+import { certificateAt, type EtcdAuthority } from "./member/certificates.ts";
 import { refused } from "./member/cluster-client.ts";
 import { type ClusterView, isUp, labelOf, votersOf } from "./member/cluster-view.ts";
 import type { EtcdMember } from "./member/etcd-member.ts";
@@ -49,8 +50,11 @@ export async function replaceAuthority(
   await member.replaceAuthority(view, async (current, next) => {
     assertSettled(current);
     const sealed = new Map<string, string>();
-    for (const { id, name, machine } of current.members)
-      if (id !== member.record.id) sealed.set(name, await seal(next, machine?.publicKey ?? missing([name])));
+    for (const { name, address } of current.members.filter(({ id }) => id !== member.record.id)) {
+      // The store has this key too, but a former server can still write there.
+      const shown = await certificateAt(address, etcdPorts.peer, memberLimits.callBackMs);
+      sealed.set(name, await seal(next, shown?.publicKey ?? missing([name])));
+    }
     const late = await exchange.offer(sealed, next.certificate);
     if (late.length > 0) missing(late);
   });
@@ -76,10 +80,10 @@ export async function unseal(sealed: string, privateKey: string): Promise<EtcdAu
   return opened && JSON.parse(Buffer.from(opened.plaintext).toString());
 }
 
-function seal(authority: EtcdAuthority, publicKey: string): Promise<string> {
+function seal(authority: EtcdAuthority, publicKey: KeyObject): Promise<string> {
   return new CompactEncrypt(Buffer.from(JSON.stringify(authority)))
     .setProtectedHeader({ alg: "ECDH-ES", enc: "A256GCM" })
-    .encrypt(createPublicKey(publicKey));
+    .encrypt(publicKey);
 }
 
 /** A silent member may be on the stolen disk, and must get no key. A running server that got none would lose its vote. */
@@ -102,6 +106,6 @@ function missing(names: readonly string[]): never {
   throw refused(
     action,
     `${names.join(", ")} did not store the new key`,
-    "check that Heddle runs there, in this release",
+    "check with `heddle status` there that the server runs, in this release",
   );
 }

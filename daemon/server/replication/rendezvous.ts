@@ -153,8 +153,14 @@ export class Rendezvous {
     const { sealed } = this.#read<Offer>(`offers/${name}`) ?? {};
     if (sealed === undefined) return;
     const next = await (await import("./new-authority.ts")).unseal(sealed, member.record.key);
-    if (next) member.expectAuthority(next);
-    await this.confirm(name, next?.certificate);
+    // The row `etcd` reports a member that could not start again.
+    const taken =
+      next &&
+      (await member.expectAuthority(next).then(
+        () => next.certificate,
+        () => undefined,
+      ));
+    await this.confirm(name, taken);
   }
 
   /** Never rejects: the next pass repeats a failed attempt. */

@@ -106,19 +106,24 @@ export class ClusterClient {
     try {
       return await work();
     } finally {
-      // The work may have removed or restarted a member, or promoted the only one that is left.
-      for (const { address } of view.members.filter(isUp)) {
-        // After its time, the lease may be that of another server.
-        if (this.#clock.monotonicMs() > endMs) break;
-        const revoked = this.#admin.revokeLease(this.#at(address), lockId);
-        if (
-          await revoked.then(
-            () => true,
-            () => false,
-          )
+      await this.unlock(view, endMs);
+    }
+  }
+
+  /** Only for the holder of the lock. Never rejects. */
+  async unlock(view: ClusterView, endMs = Number.POSITIVE_INFINITY): Promise<void> {
+    // The work may have removed or restarted a member, or promoted the only one that is left.
+    for (const { address } of view.members.filter(isUp)) {
+      // After its time, the lease may be that of another server.
+      if (this.#clock.monotonicMs() > endMs) break;
+      const revoked = this.#admin.revokeLease(this.#at(address), lockId);
+      if (
+        await revoked.then(
+          () => true,
+          () => false,
         )
-          break;
-      }
+      )
+        break;
     }
   }
 

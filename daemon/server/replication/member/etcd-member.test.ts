@@ -61,7 +61,7 @@ describe("members of etcd", () => {
       const s3 = lab.server(3);
       const before = s1.record.authority;
       const failing = s1.replaceAuthority(await s1.members(), async (_, next) => {
-        lab.server(2).expectAuthority(next);
+        await lab.server(2).expectAuthority(next);
         throw new Error("s3 did not store it");
       });
       await expect(failing).rejects.toThrow("s3 did not store it");
@@ -70,7 +70,7 @@ describe("members of etcd", () => {
       expect(lab.server(2).record.authority).toEqual(before);
 
       await s1.replaceAuthority(await s1.members(), async (_, next) => {
-        for (const other of [lab.server(2), s3]) other.expectAuthority(next);
+        for (const other of [lab.server(2), s3]) await other.expectAuthority(next);
         await s3.close();
       });
       expect(await lab.roles(1)).toBe("s1 s2 s3!");
@@ -79,6 +79,24 @@ describe("members of etcd", () => {
       expect(lab.server(3).record).toMatchObject({ phase: "member", authority: s1.record.authority });
       expect(s1.record.authority).not.toEqual(before);
       expect(await keysOf(await lab.store(3))).toEqual(["a"]);
+    });
+
+    test("the only voter takes no new authority without its program, and leaves no lock after one", async () => {
+      await using lab = new EtcdMembers(33);
+      const program = join(lab.root, "program");
+      const { path } = await findEtcd();
+      symlinkSync(path, program);
+      await using member = Object.assign(await EtcdMember.found({ ...lab.options(1), programs: [program] }), {
+        [Symbol.asyncDispose]: () => member.close(),
+      });
+      const replace = async () => member.replaceAuthority(await member.members(), async () => {});
+      const pid = lab.pid(1);
+      rmSync(program);
+      await expect(replace()).rejects.toMatchObject({ code: "ETCD_PROGRAM_UNFIT" });
+      expect(lab.pid(1)).toBe(pid);
+      symlinkSync(path, program);
+      await replace();
+      await replace();
     });
 
     test("a voter's data is not deleted because the other members answer late", async () => {

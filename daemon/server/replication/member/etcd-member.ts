@@ -14,7 +14,7 @@ import { runsElsewhere } from "./address-problems.ts";
 import { clientUrl } from "./addresses.ts";
 import { createEtcdAuthority, createKey, type EtcdAuthority } from "./certificates.ts";
 import { known, refused } from "./cluster-client.ts";
-import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
+import { type ClusterView, type MemberView, oldestVersion, votersDown, votersOf } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
 import { forceIfRequested } from "./forced-cluster.ts";
 import { memberLimits, memberRoundTrips } from "./limits.ts";
@@ -290,7 +290,7 @@ export class EtcdMember {
 
   /**
    * Switches to a new authority once `distribute` has resolved, and returns when a quorum has followed. The lock keeps
-   * the members and their next authority as they are until then. @throws ETCD_CHANGE_REFUSED, ETCD_START
+   * the members and their next authority as they are until then. @throws ETCD_CHANGE_REFUSED, ETCD_PROGRAM_UNFIT, ETCD_START
    */
   replaceAuthority(
     view: ClusterView,
@@ -299,18 +299,22 @@ export class EtcdMember {
     const local = this.#local;
     const { lockSeconds, changeMs } = local.options.limits;
     return this.#alone(async () => {
+      await local.program();
       const next = await createEtcdAuthority(local.record.authority);
       await (await local.cluster()).locked(view, lockSeconds + changeMs / 1000, async () => {
         await distribute(await local.observe(), next);
         await local.switchTo(next);
       });
       await local.restart();
-      await local.answering();
+      const after = await local.answering();
+      // The only voter was stopped when the lock should have ended.
+      if (votersOf(view.members).length === 1) await (await local.cluster()).unlock(after);
     });
   }
 
-  /** Stores the authority to which this member switches when another one has. */
-  expectAuthority(nextAuthority: EtcdAuthority): void {
+  /** Stores the authority to which this member switches when another one has. @throws ETCD_PROGRAM_UNFIT */
+  async expectAuthority(nextAuthority: EtcdAuthority): Promise<void> {
+    await this.#local.program();
     if (nextAuthority.key !== this.record.authority.key) this.#local.save({ nextAuthority });
   }
 

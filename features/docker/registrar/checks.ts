@@ -152,7 +152,8 @@ function tcpTarget(where: string, { address, port }: CheckTarget): { host: strin
 function duration(fields: Fields, field: string): number | undefined {
   const value = fields.get(field);
   if (value === undefined || value === "") return undefined;
-  const ms = parseQuantity(value, "duration");
+  // `6M` may mean months.
+  const ms = value.includes("M") ? undefined : parseQuantity(value, "duration");
   if (ms === undefined || ms <= 0) throw invalid(field, value, "expected a duration such as 10s or 1m30s");
   return ms;
 }

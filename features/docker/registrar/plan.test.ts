@@ -249,6 +249,7 @@ describe("checks", () => {
   test.each([
     ["heddle.check.interval", "0s"],
     ["heddle.check.interval", "10"],
+    ["heddle.check.interval", "1M"],
     ["heddle.check.tcp", "host:99999"],
     ["heddle.check.status", "fine"],
     ["heddle.check.docker", "maybe"],

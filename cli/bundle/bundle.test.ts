@@ -75,7 +75,7 @@ describe("the bundle", () => {
     };
     for (const line of lightCommands) {
       const { sources, builtins } = loadedBy(line);
-      expect(builtins).toContain("http");
+      expect(builtins).toContain("fs");
       expect(
         builtins.filter((name) => heavyBuiltins.test(name)),
         line,
@@ -85,7 +85,7 @@ describe("the bundle", () => {
         line,
       ).toEqual([]);
     }
-    expect(loadedBy("kv get a").compiled).toEqual([]);
+    expect(loadedBy("kv get a")).toMatchObject({ compiled: [], builtins: expect.arrayContaining(["http"]) });
   });
 
   test("never runs after a source changed", () => {
@@ -144,7 +144,7 @@ describe("the bundle", () => {
     const code = globSync(`${chunksFolder()}/*.cjs`)
       .map((path) => readFileSync(path, "utf8"))
       .join("");
-    expect(/ADDR_INVALID_IP\W+ADDR_INVALID_MAC/.test(code)).toBe(true);
+    expect(/ADDR_INVALID_IP:\{[^{}]*\},ADDR_INVALID_MAC/.test(code)).toBe(true);
   });
 
   test("contains only the zod locale that is used", () => {
@@ -182,10 +182,10 @@ describe("the bundle", () => {
 
   test("reads the map of a chunk once for a burst of stack traces", () => {
     const script = `
-      const fs = require("node:fs"), read = fs.readFileSync, chunk = process.argv[1];
-      require(chunk);
+      const fs = require("node:fs"), read = fs.readFileSync, chunk = require.resolve(process.argv[1]);
       let reads = 0;
-      fs.readFileSync = (path, ...rest) => ((reads += path.endsWith(".map")), read(path, ...rest));
+      fs.readFileSync = (path, ...rest) => ((reads += String(path).endsWith(".map")), read(path, ...rest));
+      require(chunk);
       const frame = { getFileName: () => chunk, getLineNumber: () => 1, getColumnNumber: () => 1 };
       for (let i = 0; i < 100; i++) Error.prepareStackTrace(new Error(), [frame, frame]);
       console.log(reads);`;

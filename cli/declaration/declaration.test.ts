@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
-import { declarationJsonSchema } from "../../features/sets/declaration/index.ts";
+import { declarationJsonSchema, declarationTypes } from "../../features/sets/declaration/index.ts";
 import { planText } from "./plan-text.ts";
 import { readDeclaration } from "./read-declaration.ts";
 
@@ -93,4 +93,10 @@ test("the published JSON Schema is that of the code", () => {
     "utf8",
   );
   expect(JSON.parse(published), "run `npm run docs`").toEqual(declarationJsonSchema());
+});
+
+test("the published types describe every part, also one that the API shares", () => {
+  const types = declarationTypes();
+  expect(types).toMatch(/routes\?: ReadonlyArray<\{[^}]*readonly range: string;/);
+  expect(types).not.toContain("ReadonlyArray<unknown>");
 });

@@ -1,4 +1,5 @@
 /** The schema of a declaration in the forms that editors read: JSON Schema, and TypeScript types derived from it. */
+import { basename } from "node:path";
 import * as z from "zod";
 import { declarationShape } from "./schema.ts";
 
@@ -12,7 +13,12 @@ export function declarationJsonSchema(): Schema {
 
 export function declarationTypes(): string {
   const header = "/** The default export of a module for `heddle plan` and `heddle apply`. */";
-  return `${header}\nexport type Declaration = ${typeOf(declarationJsonSchema(), "")};\n`;
+  const schema = declarationJsonSchema();
+  // A shape that the API shares has a name, and stands under it in `definitions`.
+  const inlined = JSON.parse(JSON.stringify(schema), (_, value) =>
+    value?.$ref ? Object(schema["definitions"])[basename(value.$ref)] : value,
+  );
+  return `${header}\nexport type Declaration = ${typeOf(inlined, "")};\n`;
 }
 
 /** Covers the keywords that the schema uses. */

@@ -9,6 +9,7 @@ import { guardedPools } from "../../../daemon/server/tenant-pools.ts";
 import { containerNameKind as kind, peerGroupService } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { check, service, TestFabric } from "../../../test/control/fabric.ts";
+import { deadlineMs } from "../../../test/deadline.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
 import {
@@ -196,9 +197,9 @@ test("it cannot report the address of another owner's node, until that node is f
   const { client } = await node("p1", "physics", { address: "192.0.2.12" });
   expect(client.state.error?.message).toMatch(/another owner has its address 192.0.2.12.*another site$/);
   await gone.client.close();
-  await vi.waitFor(() => expect(client.state.error?.message).toContain("heddle node forget n1"), 20_000);
+  await vi.waitFor(() => expect(client.state.error?.message).toContain("heddle node forget n1"), deadlineMs);
   await writer.removeNode("n1");
-  await vi.waitFor(() => expect(client.state.connected).toBe(true), 20_000);
+  await vi.waitFor(() => expect(client.state.connected).toBe(true), deadlineMs);
 });
 
 test("it may have the private address of a node at another site", async () => {

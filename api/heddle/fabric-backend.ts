@@ -108,7 +108,7 @@ export interface TrustBackend {
    * Replaces the authority at once, whatever its state. All earlier certificates become invalid. Returns a token with
    * which the known nodes can join again.
    */
-  resetAuthority(): Promise<NewJoinToken>;
+  resetAuthority(signal?: AbortSignal): Promise<NewJoinToken>;
 }
 
 export interface AuthorityStatus {

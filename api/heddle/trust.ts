@@ -152,7 +152,8 @@ export function trustOperations(
       summary:
         "Replaces the certificate authority immediately, and that of the etcd that Heddle runs. All previous certificates become invalid. Returns a token with which known nodes can join again with their keys. Only on a server's local socket.",
       answers: { 201: { description: "The token.", schema: newToken } },
-      handle: async (call) => json(call, await known(backend, "reset the CA").resetAuthority(), {}, 201),
+      handle: async (call) =>
+        json(call, await known(backend, "reset the CA").resetAuthority(call.request.signal), {}, 201),
     }),
     operation({
       id: "revokeNode",

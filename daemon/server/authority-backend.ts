@@ -30,6 +30,6 @@ export function lazyTrustBackend(options: TrustBackendOptions): TrustBackend {
     allowRelays: async (nodes) => (await open()).allowRelays(nodes),
     authorityStatus: async () => (await open()).authorityStatus(),
     rotateAuthority: async () => (await open()).rotateAuthority(),
-    resetAuthority: async () => (await open()).resetAuthority(),
+    resetAuthority: async (signal) => (await open()).resetAuthority(signal),
   };
 }

@@ -67,6 +67,13 @@ test.each(["web1", "WEB1", id])(
   },
 );
 
+test("a reset whose caller has left keeps the authority, because nobody would get its token", async () => {
+  const { backend, issuer } = await start();
+  const before = await issuer.authorities.state();
+  await expect(backend.resetAuthority(AbortSignal.abort())).rejects.toThrow();
+  expect(await issuer.authorities.state()).toEqual(before);
+});
+
 test.each(["WEB1", id, "db1", "New"])("a token without a node does not admit %s", async (node) => {
   const { server, agent, web1 } = await start();
   const { fabric: _, ...external } = nodeRecord("DB1");

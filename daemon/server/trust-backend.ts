@@ -92,8 +92,10 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
     async rotateAuthority() {
       await issuer.authorities.rotate();
     },
-    async resetAuthority() {
+    async resetAuthority(signal) {
       await options.beforeReset();
+      // Without the token in the answer, no node could return.
+      signal?.throwIfAborted();
       const nodes = registry.nodes().filter(({ fabric }) => fabric && !fabric.tenant).length;
       // During a recovery the nodes are not known yet, and their keys are newer than those in an older copy.
       const whom = (await isGathering())

@@ -110,6 +110,22 @@ test("two servers at a site without hairpin join at once, and keep the quorum al
     );
 }, 400_000);
 
+test("three servers at a site without hairpin all take a new authority", async () => {
+  openFabric();
+  const s1 = fabric.lab.addHost("s1", sites.twin);
+  const others = ["s2", "s3"].map((name) => fabric.lab.addHost(name, sites.twin));
+  await fabric.start(s1, ...publicly(s1));
+  for (const host of others) await fabric.start(host, ...fabric.through(s1, s1.address), ...publicly(host));
+  await expect.poll(() => fabric.members(s1), slowly).toEqual(voters(s1, ...others));
+  const authorityOf = ({ dataDir }: Host) => new MemberDirectory(memberDirectory(dataDir)).read()?.authority;
+  const before = authorityOf(s1);
+  const reset = await s1.runAsync(s1.heddle("ca", "reset", "--force"), { timeoutMs: 200_000 });
+  expect(reset.status, reset.stderr).toBe(0);
+  expect(authorityOf(s1)).not.toEqual(before);
+  await expect.poll(() => others.map(authorityOf), slowly).toEqual(others.map(() => authorityOf(s1)));
+  await expect.poll(() => fabric.members(s1), slowly).toEqual(voters(s1, ...others));
+}, 400_000);
+
 test("a voter and its learner move, and a host with a private link beside its public one joins them", async () => {
   openFabric();
   const s1 = fabric.lab.addHost("s1", sites.cloud);

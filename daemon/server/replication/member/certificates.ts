@@ -13,6 +13,7 @@ import {
 import { networkInterfaces } from "node:os";
 import { connect } from "node:tls";
 import { type Ip, isLinkLocal, parseIp } from "../../../../base/addr/index.ts";
+import { etcdPorts } from "../../../../store/index.ts";
 
 /** Secret: its owner can read and change the whole store. Both members are PEM. */
 export interface EtcdAuthority {
@@ -59,6 +60,15 @@ export function hasReplaced(shown: X509Certificate | undefined, authority: EtcdA
 
 export function isSignedBy(shown: X509Certificate | undefined, { certificate }: EtcdAuthority): boolean {
   return shown?.verify(new X509Certificate(certificate).publicKey) === true;
+}
+
+/** Returns the certificate of a member that may have a new authority. The first one that switches has no quorum, so its port for clients is silent. */
+export function successorAt(
+  host: Ip,
+  { nextAuthority }: { readonly nextAuthority?: EtcdAuthority | undefined },
+  timeoutMs: number,
+): Promise<X509Certificate | undefined> {
+  return certificateAt(host, nextAuthority ? etcdPorts.peer : etcdPorts.client, timeoutMs);
 }
 
 /** Returns the certificate that the etcd at this address shows. Never rejects. */

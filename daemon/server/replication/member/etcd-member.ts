@@ -300,7 +300,8 @@ export class EtcdMember {
     const { lockSeconds, changeMs } = local.options.limits;
     return this.#alone(async () => {
       await local.program();
-      const next = await createEtcdAuthority(local.record.authority);
+      // A former member may have switched to the next authority of an earlier attempt.
+      const next = await createEtcdAuthority(local.record.nextAuthority ?? local.record.authority);
       await (await local.cluster()).locked(view, lockSeconds + changeMs / 1000, async () => {
         await distribute(await local.observe(), next);
         await local.switchTo(next);

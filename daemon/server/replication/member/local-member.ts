@@ -10,8 +10,8 @@ import type { Ip } from "../../../../base/addr/index.ts";
 import { backoffMs, type Clock } from "../../../../base/clock/index.ts";
 import { sendSignal } from "../../../../base/process/index.ts";
 import { loadEtcdAdmin } from "../../../../store/index.ts";
-import { dialOf, etcdPorts } from "./addresses.ts";
-import { certificateAt, type EtcdAuthority, hasReplaced, isSignedBy } from "./certificates.ts";
+import { dialOf } from "./addresses.ts";
+import { type EtcdAuthority, hasReplaced, isSignedBy, successorAt } from "./certificates.ts";
 import { ClusterClient, known } from "./cluster-client.ts";
 import { type ClusterView, isUp, labelOf, type MemberView, oldestVersion } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
@@ -329,10 +329,8 @@ export class LocalMember {
   async followSuccessor(others: readonly KnownMember[]): Promise<boolean> {
     const { authority, nextAuthority, id } = this.#record;
     const asked = others.filter((member) => member.id !== id);
-    // The first member that switches has no quorum, so its port for clients is silent.
-    const port = nextAuthority ? etcdPorts.peer : etcdPorts.client;
     const shown = await Promise.all(
-      asked.map(({ address }) => certificateAt(address, port, this.options.limits.probeMs)),
+      asked.map(({ address }) => successorAt(address, this.#record, this.options.limits.probeMs)),
     );
     if (nextAuthority && shown.some((each) => isSignedBy(each, nextAuthority))) {
       await this.switchTo(nextAuthority);

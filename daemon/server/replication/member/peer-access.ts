@@ -8,8 +8,7 @@
 import type { Ip } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
 import { type Fault, faultOf, prefixed } from "../../../../base/errors/index.ts";
-import { etcdPorts } from "./addresses.ts";
-import { certificateAt, hasReplaced } from "./certificates.ts";
+import { hasReplaced, successorAt } from "./certificates.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { MemberLimits } from "./limits.ts";
 import type { MemberDirectory, MemberRecord } from "./member-directory.ts";
@@ -128,12 +127,12 @@ export class PeerAccess {
     this.#table.close();
   }
 
-  /** A neighbour that has forced a new cluster refuses this member, which must reach it to learn that. */
+  /** A neighbour with a new authority refuses this member, which must reach it to learn that. */
   async #answersAt(address: Ip, name: string): Promise<boolean> {
     const { record, options } = this.#local;
     const [answer, shown] = await Promise.all([
       this.#local.askPeer(address),
-      certificateAt(address, etcdPorts.client, options.limits.probeMs),
+      successorAt(address, record, options.limits.probeMs),
     ]);
     return answer?.name === name || hasReplaced(shown, record.authority);
   }

@@ -46,7 +46,7 @@ function visit(trust = tlsTrust(), target = server): Promise<string> {
 test("trusts an authority of the host's list, in addition to Node's authorities", async () => {
   const ofNode = trusted();
   expect(await visit({})).not.toBe("trusted");
-  writeFileSync(bundle, authority.certificate + damaged);
+  writeFileSync(bundle, `${authority.certificate}\n${damaged}`);
   expect(await visit()).toBe("trusted");
   expect(trusted().isSupersetOf(ofNode)).toBe(true);
 });

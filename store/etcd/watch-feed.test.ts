@@ -201,7 +201,9 @@ test("resumes when the member has restarted and rejects its old token", async ()
     revisionOf(etcd.ctl([...root, "put", "feed/data/k", value, "--write-out=fields"]));
   const from = write("7") + 1;
   const { hub, close } = await fed(from, async () => 0, { user: { name: "root", password: "secret" } });
-  await hub.until(write("8"));
+  // The command blocks this thread, on a busy machine for longer than the first attempt to connect may take.
+  const before = write("8");
+  await waitFor("the watch to begin", () => hub.until(before).then(() => true));
   await etcd.kill(0);
   etcd.startMember(0);
   // Only the watch can request a new token here.

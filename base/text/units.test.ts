@@ -10,6 +10,7 @@ test.each([
   ["14d", 14 * 86_400_000],
   ["1d12h", 36 * 3_600_000],
   ["2000us", 2],
+  ["99999999999h", 99_999_999_999 * 3_600_000],
 ])("parseQuantity() reads the duration %j", (text, ms) => {
   expect(parseQuantity(text, "duration")).toBe(ms);
 });

@@ -33,7 +33,8 @@ export function parseQuantity(text: string, unit: Unit): number | undefined {
   for (const [, number, suffix = ""] of parts)
     total += Number(number) * (factors[unit][suffix] ?? Number.NaN);
   if (unit !== "count") total = Math.round(total);
-  return Number.isSafeInteger(total) ? total : undefined;
+  // The caller names the maximum of a duration.
+  return (unit === "duration" ? Number.isFinite(total) : Number.isSafeInteger(total)) ? total : undefined;
 }
 
 const printed: Readonly<Record<Unit, readonly string[]>> = {

@@ -86,7 +86,7 @@ export default render;`,
   const [ip = ""] = ips?.[0]?.address.split("/") ?? [];
   expect(cidrContains(parseCidr(pool), parseIp(ip))).toBe(true);
   await up.stop();
-  expect(host.run(bare(program, "down", "--purge"))).toContain("ip link del");
+  expect(host.run(bare(program, "down", "--purge", "--yes"))).toContain("ip link del");
 });
 
 test.each(["18.19.0", "24.21.0", "25.9.0"])("Node %s is refused in one sentence", (version) => {

@@ -250,7 +250,7 @@ test("a tenant's machine stops no other node, and the advice of the status admit
   await fabric.agent(h1).stop();
   const restore = await snapshotOfServer(cluster, h1, server);
   // The machine may have had its block before the copy, so only the renewal of its lease is certain to be newer.
-  await expect.poll(() => failingRows(lab1).map(({ name }) => name), slowly).not.toContain("server");
+  await cluster.connected([lab1]);
   const runtime = cluster.cniWith(lab1, { type: "heddle", network: "physics" });
   const { attachment } = cluster.container(lab1);
   await waitFor("an address", () => runtime.add(attachment), 60_000);

@@ -5,6 +5,7 @@ import type { LinkStore } from "../control/index.ts";
 import type {
   AutopilotSettings,
   Datacenters,
+  Majority,
   RegistryReads,
   RegistryWrites,
   SnapshotRecord,
@@ -78,6 +79,8 @@ export interface ApiOptions {
 export interface ServerBackends {
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
+  /** Returns the servers that confirm reads in place of their own etcd. */
+  readonly majority?: () => Pick<Majority, "confirm" | "spread" | "absent"> | undefined;
   readonly fabric?: FabricBackend;
   readonly addresses?: AddressBackend;
   readonly backups?: BackupBackend;

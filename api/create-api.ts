@@ -51,7 +51,7 @@ import {
   jsonText,
   plainText,
 } from "./http/request.ts";
-import type { Call, PassedRoute, Route } from "./http/route.ts";
+import type { Call, PassedRoute, Route, RouteHandler } from "./http/route.ts";
 import { agentMetrics } from "./metrics/agent-meter.ts";
 
 type Router = Instance<HTTPVersion.V1>;
@@ -77,8 +77,18 @@ export function createApi(options: ApiOptions): ApiHandler {
     const handler = methods[request.method] ?? (request.method === "HEAD" ? methods["GET"] : undefined);
     if (!handler) return otherMethod(request.method, methods);
     const query = mark < 0 ? Query.none : new Query(target.slice(mark + 1));
+    const answered = handleCall(route, handler, request, query, found.params["*"] ?? "");
+    return route.confirmation?.after(request, query, answered) ?? answered;
+  };
+
+  const handleCall = (
+    route: Route,
+    handler: RouteHandler,
+    request: ApiRequest,
+    query: Query,
+    rest: string,
+  ) => {
     const { node } = options.self;
-    const rest = found.params["*"] ?? "";
     const confirming = route.confirmation?.before(request, query);
     const rightsOf = rightsSourceOf(request);
     if (rightsOf === everybody || route.ignoresToken) {

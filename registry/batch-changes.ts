@@ -9,7 +9,7 @@ export type MarkedTopic =
   | CatalogTopic
   | SessionTopic
   | CoordinateTopic
-  | Extract<Topic, { kind: "events" | "queries" | "networkPolicies" | "acl" }>;
+  | Extract<Topic, { kind: "events" | "queries" | "networkPolicies" | "acl" | "seats" }>;
 
 /** Everything that one batch changed. */
 export interface BatchChanges {

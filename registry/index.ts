@@ -133,6 +133,7 @@ export {
   publicAddressPrefix,
   pulseKey,
   queriesPrefix,
+  seatsKey,
   serversPrefix,
   serviceAddressPrefix,
   serviceKey,
@@ -142,6 +143,8 @@ export { expireKeys } from "./kv/expire-keys.ts";
 export { storedBytes } from "./kv/kv-index.ts";
 export { assertKey, assertRoom, assertValue } from "./kv/kv-writer.ts";
 export { registryLimits } from "./limits.ts";
+export type { Majority, RevisionNote } from "./majority/majority.ts";
+export type { OpenLink, SeatKeeper } from "./majority/seat-keeper.ts";
 export {
   addedNameTag,
   addressOfNode,
@@ -214,7 +217,12 @@ export { AutopilotSettings } from "./servers/autopilot-settings.ts";
 export { pulseLimits } from "./servers/pulse-limits.ts";
 export { ServerPresence } from "./servers/server-presence.ts";
 export { ServerPulse } from "./servers/server-pulse.ts";
-export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
+export {
+  consulServerPort,
+  type ServerEntry,
+  type ServerRecord,
+  serverService,
+} from "./servers/server-record.ts";
 export { AddressAssigner, lacksAddress, serviceRangesWrite } from "./service-addresses/address-assigner.ts";
 export { drawServiceRanges } from "./service-addresses/address-plan.ts";
 export {
@@ -311,3 +319,7 @@ export const loadAdmitSync = async () => (await import("./tenancy/admit-sync.ts"
 export { heldNameLimits } from "./tenancy/held-name-limits.ts";
 export const loadPolicyChange = () => import("./policy/policy-change.ts");
 export const loadNameHolder = () => import("./tenancy/name-holder.ts");
+export const loadMajority = async () => ({
+  ...(await import("./majority/majority.ts")),
+  ...(await import("./majority/seat-keeper.ts")),
+});

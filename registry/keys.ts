@@ -14,6 +14,8 @@ const coordinatesPrefix = "catalog/coordinates/";
 export const networksPrefix = "ipam/networks/";
 export const livePrefix = "live/";
 export const serversPrefix = "servers/";
+/** Names the server processes whose majority confirms reads. No restore may replace it. */
+export const seatsKey = "seats";
 /** The registry does not load the pulses of servers, so they wake no reader. */
 export const pulsesPrefix = "pulses/";
 export const kvPrefix = "kv/";
@@ -177,6 +179,7 @@ export type KeyParts =
   | { readonly kind: "historyCut"; readonly name: string }
   | { readonly kind: "historyRule"; readonly prefix: string }
   | { readonly kind: "serviceRanges" }
+  | { readonly kind: "seats" }
   | { readonly kind: "publicAddress"; readonly id: string }
   | { readonly kind: "serviceAddress"; readonly service: string }
   | { readonly kind: "kv"; readonly key: string };
@@ -206,6 +209,7 @@ export function parseKey(storeKey: string): KeyParts | undefined {
   if (storeKey.startsWith(queriesPrefix)) return withId("query", storeKey.slice(queriesPrefix.length));
   if (aclPrefixes.some((prefix) => storeKey.startsWith(prefix))) return { kind: "acl", key: storeKey };
   if (storeKey.startsWith(networksPrefix)) return { kind: "network", key: storeKey };
+  if (storeKey === seatsKey) return { kind: "seats" };
   if (storeKey === serviceRangesKey) return { kind: "serviceRanges" };
   if (storeKey.startsWith(publicAddressPrefix))
     return { kind: "publicAddress", id: storeKey.slice(publicAddressPrefix.length) };

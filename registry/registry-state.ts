@@ -37,11 +37,13 @@ import {
   kvTtlKey,
   parseKey,
   queryKey,
+  seatsKey,
   sessionKey,
   sessionTtlKey,
 } from "./keys.ts";
 import { decodeKv } from "./kv/kv-codec.ts";
 import { KvIndex } from "./kv/kv-index.ts";
+import { decodeSeats, type SeatsEntry } from "./majority/seats.ts";
 import type { EventEntry } from "./model.ts";
 import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./policy/network-policy-codec.ts";
 import { PublicState } from "./public-addresses/public-state.ts";
@@ -67,6 +69,7 @@ export class RegistryState {
   readonly publicAddresses = new PublicState((service) => this.catalog.serviceChanged(service));
   /** By store key. */
   readonly networkPolicies = new Map<string, NetworkPolicyEntry>();
+  seats: SeatsEntry | undefined;
   readonly #recorder: ChangeRecorder;
   #topics = new Map<string, MarkedTopic>();
   #kvKeys: string[] = [];
@@ -150,6 +153,7 @@ export class RegistryState {
   *storedKeys(): Generator<string> {
     yield* this.catalog.keys();
     yield* this.servers.keys();
+    if (this.seats) yield seatsKey;
     for (const key of this.kv.keys()) yield kvKey(key);
     for (const { id } of this.sessions.list()) yield sessionKey(id);
     for (const id of this.sessions.timedIds()) yield sessionTtlKey(id);
@@ -170,7 +174,7 @@ export class RegistryState {
 
   exists(topic: MarkedTopic): boolean {
     if (topic.kind === "events" || topic.kind === "queries" || topic.kind === "acl") return true;
-    if (topic.kind === "networkPolicies") return true;
+    if (topic.kind === "networkPolicies" || topic.kind === "seats") return true;
     if (topic.kind === "coordinates" || topic.kind === "nodeCoordinates")
       return this.coordinates.exists(topic);
     return isSessionTopic(topic) ? this.sessions.exists(topic) : this.catalog.exists(topic);
@@ -195,6 +199,11 @@ export class RegistryState {
         return true;
       case "server":
         return this.servers.put(parts.id, item);
+      case "seats": {
+        const seats = decodeSeats(item.value);
+        this.#setSeats(seats && { ...seats, revision: item.modRevision });
+        return seats !== undefined;
+      }
       case "service": {
         const service = decodeService(item.value);
         if (service)
@@ -290,6 +299,9 @@ export class RegistryState {
       case "server":
         this.servers.delete(parts.id);
         break;
+      case "seats":
+        this.#setSeats(undefined);
+        break;
       case "service":
         this.catalog.deleteService(parts.node, parts.id);
         break;
@@ -349,6 +361,11 @@ export class RegistryState {
     }
   }
 
+  #setSeats(seats: SeatsEntry | undefined): void {
+    this.seats = seats;
+    this.#topics.set("seats", { kind: "seats" });
+  }
+
   /** Handles a key that an ending session has released. In a transaction, the keys precede their session. */
   #release(key: string, nextSession: string | undefined): void {
     const holder = this.kv.get(key)?.session;
@@ -366,6 +383,8 @@ export class RegistryState {
         return this.catalog.liveness.get(fold(parts.node))?.revision ?? 0;
       case "server":
         return this.servers.revisionOf(parts.id);
+      case "seats":
+        return this.seats?.revision ?? 0;
       case "service":
         return this.catalog.services.get(fold(parts.node))?.get(parts.id)?.modifyIndex ?? 0;
       case "check":

@@ -22,6 +22,7 @@ import { OwnerChanges } from "./change/owner-changes.ts";
 import type { HistoryReads } from "./history/history-index.ts";
 import { releasedLeaseTopic } from "./kv/kv-ttls.ts";
 import { LockDelays } from "./kv/lock-delays.ts";
+import type { SeatsEntry } from "./majority/seats.ts";
 import type {
   CheckEntry,
   CheckStatus,
@@ -193,6 +194,10 @@ export class Registry implements RegistryReads {
       keys: kv.size,
       sessions: this.#state.sessions.size,
     };
+  }
+
+  get seats(): SeatsEntry | undefined {
+    return this.#state.seats;
   }
 
   servers(): readonly ServerEntry[] {

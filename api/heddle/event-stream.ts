@@ -18,7 +18,7 @@ import { noteLimited, Shares } from "../../base/queue/index.ts";
 import { type Change, type ChangeCursor, type ChangePosition, Rights } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
 import { listBody } from "../blocking/list-body.ts";
-import { waitSignal } from "../blocking/read-mode.ts";
+import { isStale, waitSignal } from "../blocking/read-mode.ts";
 import type { Answer, SharedAnswers } from "../blocking/shared-answers.ts";
 import { turn } from "../blocking/turns.ts";
 import { type ByteStream, isByteStream, pathOf } from "../http/request.ts";
@@ -61,6 +61,8 @@ export interface EventSource {
   readonly registry: RegistryProgress;
   /** Returns the registry's content that the request may read. */
   reads(call: Call): ContentReads;
+  /** Resolves when no later read at any server can miss what this one has seen. */
+  spread?(): Promise<void> | undefined;
   readonly clock: Clock;
   readonly streams: StreamCount;
   readonly events: SharedAnswers;
@@ -159,6 +161,8 @@ async function* generate(
     yield* partsOf(state.pop());
     for (heartbeat = startTimer(); !signal.aborted && !isDisplaced; batch = cursor.take()) {
       if (batch) {
+        const spreading = isStale(call.query) ? undefined : source.spread?.();
+        if (spreading) await spreading;
         const body = eventsOf(source, followed, batch, call);
         if (isByteStream(body)) yield* body;
         else if (body.length > 0) yield body;
@@ -172,11 +176,11 @@ async function* generate(
         yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
       }
     }
-    if (isFabricError(signal.reason, "STORE_UNAVAILABLE"))
-      yield Buffer.from(`: ${signal.reason.message}\n\n`);
+    if (isFabricError(signal.reason, "STORE_UNAVAILABLE")) throw signal.reason;
   } catch (error) {
-    if (!hasStarted || !isFabricError(error, "REGISTRY_COMPACTED")) throw error;
-    yield compactedEvent(error);
+    if (hasStarted && isFabricError(error, "STORE_UNAVAILABLE")) yield Buffer.from(`: ${error.message}\n\n`);
+    else if (hasStarted && isFabricError(error, "REGISTRY_COMPACTED")) yield compactedEvent(error);
+    else throw error;
   } finally {
     signal.removeEventListener("abort", interrupt);
     heartbeat?.cancel();

@@ -50,9 +50,10 @@ export const onEveryProcess: readonly ((local: LocalBackend | undefined) => read
 ];
 
 export const onServer: readonly ((parts: OperationParts) => readonly Operation[])[] = [
-  ({ context, clock, backends: { streamsMax }, heartbeatMs }) =>
+  ({ context, clock, backends: { streamsMax, majority }, heartbeatMs }) =>
     watchOperations({
       ...context,
+      spread: () => majority?.()?.spread(),
       clock,
       heartbeatMs,
       events: new SharedAnswers(clock),

@@ -15,7 +15,9 @@ export interface Call {
   readonly node: string;
 }
 
-export type RouteHandler = (call: Call) => ApiResponse | Promise<ApiResponse>;
+type Answer = ApiResponse | Promise<ApiResponse>;
+
+export type RouteHandler = (call: Call) => Answer;
 
 export interface Route {
   /** Ends with `*` if the rest of the path is an argument, which may contain slashes. */
@@ -32,6 +34,8 @@ export interface Route {
 export interface Confirmation {
   /** Resolves when memory is current enough for the request; undefined if there is no need to ask the store. */
   before(request: ApiRequest, query: Query): Promise<void> | undefined;
+  /** Delays an answer, also a refusal, until no later read at any server can go back behind it. */
+  after(request: ApiRequest, query: Query, answer: Answer): Answer;
   /** Finds the rights of a request that did not wait. */
   rights(find: () => Rights | Promise<Rights>): Rights | Promise<Rights>;
 }

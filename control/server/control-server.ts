@@ -3,10 +3,11 @@
  * killed, its agents continue at another server.
  */
 
+import type { Socket } from "node:net";
 import { type Clock, Deadlines } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
-import type { RegistryReads, RegistryWrites } from "../../registry/index.ts";
+import type { Majority, RegistryReads, RegistryWrites } from "../../registry/index.ts";
 import { heldNamesPrefix, wireguardPeerKeys } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { controlService, type UnaryName } from "../control-service.ts";
@@ -16,9 +17,11 @@ import { GrpcServer } from "../grpc/grpc-server.ts";
 import type { HttpHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/certificate-issuer.ts";
+import type { PeerIdentity } from "../trust/peer-identity.ts";
 import { wireguardPeersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
 import type { PoolService } from "./calls/pool-service.ts";
+import { serveRevisions } from "./calls/revision-link.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
 import { AdmissionControl } from "./listen/admission-control.ts";
 import { assertMayListen, isExposed, type Listener, listen } from "./listen/listen.ts";
@@ -72,6 +75,8 @@ export interface ControlServerOptions {
   readonly store: Store;
   /** Holds the liveness of nodes on a shared store. */
   readonly pulse?: Pulse;
+  /** Returns the servers that confirm reads, which hear of an agent's write before the agent does. */
+  readonly majority?: () => Pick<Majority, "answer" | "spread"> | undefined;
   /** Asks a live node that has no session here; absent: the caller is told to try other servers. */
   readonly askElsewhere?: (node: string, json: string) => Promise<string>;
   /** Serves HTTP API requests forwarded by agents. */
@@ -163,6 +168,7 @@ export class ControlServer {
       epochOfNode: (node) => registry.node(node)?.fabric?.epoch,
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
+      spread: this.#spread,
       log: (method, error) => log({ kind: "callFailed", method, error }),
     });
     this.#sessions = this.#sessionContext(log);
@@ -193,6 +199,7 @@ export class ControlServer {
       const listener = await listenSecurely(address, {
         ...shared,
         links,
+        servers: { connect: (socket, certified) => this.#acceptServer(socket, certified?.identity) },
         unauthenticated,
         agentsMax: this.#limits.sessionsMax,
         name,
@@ -316,6 +323,7 @@ export class ControlServer {
       joins: new JoinQueue(this.#limits.joinsMax),
       limits: this.#limits,
       pulse: options.pulse,
+      spread: this.#spread,
       refusalOfRelease: options.refusalOfRelease,
       onReport: options.onReport,
       joined: (stream, session) => {
@@ -338,6 +346,21 @@ export class ControlServer {
       });
     return this.#tenantNodes;
   }
+
+  #acceptServer(socket: Socket, identity: PeerIdentity | undefined): void {
+    const majority = this.#options.majority?.();
+    this.#admission.passed(`${socket.remoteAddress}:${socket.remotePort}`);
+    if (majority && identity?.kind === "node" && identity.name.startsWith(serverCallerPrefix))
+      serveRevisions(socket, (note) => majority.answer(note));
+    else socket.destroy();
+  }
+
+  /** An agent's work must go on without a majority of the servers, so this never rejects. */
+  readonly #spread = () =>
+    this.#options
+      .majority?.()
+      ?.spread()
+      ?.catch(() => undefined);
 
   #accept(stream: SessionStream): void {
     if (this.#ending.signal.aborted) stream.fail(stopping());

@@ -17,6 +17,9 @@ export interface ServerTls {
 /** Sent instead of an address, which must not be sent as a name (RFC 6066 section 3). */
 export const serverName = "server.heddle";
 
+/** The name in ALPN of the links between servers (../server/calls/revision-link.ts). */
+export const revisionsProtocol = "heddle-revisions";
+
 export function serverTls(authority: string, own?: Pick<NodeCertificate, "key" | "chain">): ServerTls {
   return {
     secureContext: createSecureContext({ ca: authority, ...(own && { key: own.key, cert: own.chain }) }),

@@ -25,6 +25,7 @@ import { watchTerm } from "./connection-term.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, isEphemeralIdentity, type PeerIdentity } from "./peer-identity.ts";
 import type { Revocations } from "./revocations.ts";
+import { revisionsProtocol } from "./server-tls.ts";
 
 /** Serves connections, each with the peer's certificate. */
 export interface ConnectionSink {
@@ -56,6 +57,8 @@ export interface TlsListenerOptions {
   readonly nodes: ConnectionSink;
   /** The service that shows exports, for links of other datacenters. */
   readonly links?: ConnectionSink;
+  /** Gets the connections that ask for `revisionsProtocol`, and must check that the peer is a server. */
+  readonly servers?: ConnectionSink;
   /** The service that accepts join tokens, for unauthenticated clients. */
   readonly unauthenticated: ConnectionSink;
   readonly admission: Admission;
@@ -140,7 +143,7 @@ export class TlsListener {
       "accept a connection of an agent",
       createServer({
         minVersion: "TLSv1.3",
-        ALPNProtocols: ["h2"],
+        ALPNProtocols: ["h2", revisionsProtocol],
         requestCert: true,
         // New nodes with a token have no certificate yet; a presented one is checked below.
         rejectUnauthorized: false,
@@ -198,12 +201,14 @@ export class TlsListener {
 
   /** Passes the connection on, or returns the reason for refusing it. */
   #admit(socket: TLSSocket): string | undefined {
-    if (socket.alpnProtocol !== "h2") return "it does not speak HTTP/2";
+    const isServer = socket.alpnProtocol === revisionsProtocol;
+    if (!isServer && socket.alpnProtocol !== "h2") return "it does not speak HTTP/2";
     const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined) return this.#admitUnauthenticated(socket);
+    if (certificate === undefined)
+      return isServer ? "it has no certificate" : this.#admitUnauthenticated(socket);
     const identity = socket.authorized ? identityOf(certificate) : undefined;
-    const { revocations, nodes, links } = this.#options;
-    const service = identity?.kind === "link" ? links : nodes;
+    const { revocations, nodes, links, servers } = this.#options;
+    const service = isServer ? servers : identity?.kind === "link" ? links : nodes;
     if (!service || !identity || identity.kind === "server" || identity.fabric !== this.#certificate?.fabric)
       return `its certificate does not belong to a node of this fabric (${socket.authorizationError})`;
     if (!revocations.isGood(identity.name, identity.generation)) {

@@ -24,6 +24,7 @@ import {
   type Registry,
   routesKey,
   type SnapshotRecord,
+  seatsKey,
   serviceAddressPrefix,
   snapshotRecords,
   wireguardPeerKeys,
@@ -109,7 +110,7 @@ export async function restoreFullBackup(
     gatheringMark(clock.wallMs()),
   ];
   await store.seal?.(level);
-  await store.replace({ items, replaces: () => true });
+  await store.replace({ items, replaces: ({ key }) => key !== seatsKey });
   return { wasEmpty };
 }
 

@@ -24,6 +24,7 @@ export { clusterPart } from "./parts/cluster.ts";
 export { controlPart, recoveryPart } from "./parts/control.ts";
 export { presencePart, singletonsPart } from "./parts/duties.ts";
 export { levelPart } from "./parts/level.ts";
+export { majorityPart } from "./parts/majority.ts";
 export { questionsPart } from "./parts/questions.ts";
 export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { settingsPart } from "./parts/settings.ts";

@@ -34,6 +34,7 @@ export class ServerStore {
   readonly #listeners: (() => unknown)[] = [];
   #location: StoreLocation;
   #isMoved: boolean;
+  #revision = 0;
   #sharing: Promise<unknown> | undefined;
 
   /** @param movedStore the current location of an embedded store that has moved @throws errors of `openStore` */
@@ -71,7 +72,14 @@ export class ServerStore {
     this.#clock = clock;
     this.#log = log;
     this.writes = new WriteWatch(opened, { name: "store", clock, log });
-    this.store = this.times.of(this.writes.store);
+    this.store = this.times.of(this.writes.store, (revision) => {
+      this.#revision = Math.max(this.#revision, revision);
+    });
+  }
+
+  /** The highest revision that a read or a write has returned. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** The engine that has the data now. */

@@ -7,13 +7,30 @@ export class StoreTimes {
   readonly #transactions = new Durations();
   readonly #reads = new Durations();
 
-  /** Returns the store with measured requests. */
-  of(store: Store): Store {
+  /** Returns the store with measured requests. `note` gets the revision of each result before the caller does. */
+  of(store: Store, note = (_revision: number) => {}): Store {
+    const timed = async <T extends { readonly revision: number }>(
+      times: Durations,
+      run: () => Promise<T>,
+    ) => {
+      const startMs = performance.now();
+      try {
+        const result = await run();
+        note(result.revision);
+        return result;
+      } finally {
+        times.note(performance.now() - startMs);
+      }
+    };
     return {
       id: store.id,
       range: (prefix, options) => timed(this.#reads, () => store.range(prefix, options)),
       txn: (txn: Txn) => timed(this.#transactions, () => store.txn(txn)),
-      replace: (replacement) => store.replace(replacement),
+      async replace(replacement) {
+        const revision = await store.replace(replacement);
+        note(revision);
+        return revision;
+      },
       watch: (prefix, fromRevision, signal) => store.watch(prefix, fromRevision, signal),
       grantLease: (ttlMs) => store.grantLease(ttlMs),
       keepAlive: (lease) => store.keepAlive(lease),
@@ -28,14 +45,5 @@ export class StoreTimes {
       { value: this.#transactions, labels: { request: "transaction" } },
       { value: this.#reads, labels: { request: "range" } },
     ]);
-  }
-}
-
-async function timed<T>(times: Durations, run: () => Promise<T>): Promise<T> {
-  const startMs = performance.now();
-  try {
-    return await run();
-  } finally {
-    times.note(performance.now() - startMs);
   }
 }

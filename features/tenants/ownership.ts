@@ -270,6 +270,7 @@ export const ownedKinds = [
       "reports/etcd/",
       "reports/servers/",
       "running-time",
+      "seats",
       "servers/",
       "trust/authority",
       "trust/encryption",

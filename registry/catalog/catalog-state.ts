@@ -45,7 +45,8 @@ export type CatalogTopic = Exclude<
       | "events"
       | "queries"
       | "networkPolicies"
-      | "acl";
+      | "acl"
+      | "seats";
   }
 >;
 

@@ -64,6 +64,7 @@ export class ChangeRecorder {
         this.#touchCheck(fold(parts.node), parts.id);
         break;
       case "server":
+      case "seats":
       case "session":
       case "sessionTtl":
       case "kvTtl":

@@ -27,6 +27,8 @@ const jitter = 1.25;
 const wholeSecondsOf = (ms: number) => 1000 * Math.floor(ms / 1000);
 
 export interface ServerPulseOptions {
+  /** Must be new for each process. */
+  readonly id?: string;
   readonly store: Store;
   readonly registry: Pick<RegistryReads, "servers" | "contact" | "barrier">;
   readonly clock: Clock;
@@ -35,7 +37,7 @@ export interface ServerPulseOptions {
 }
 
 export class ServerPulse {
-  readonly id: string = randomUUID();
+  readonly id: string;
   readonly #options: ServerPulseOptions;
   readonly #renewals: Runner;
   #reaper: Reaper | undefined;
@@ -50,6 +52,7 @@ export class ServerPulse {
   constructor(options: ServerPulseOptions) {
     const action = "show the other servers that this one runs";
     this.#options = options;
+    this.id = options.id ?? randomUUID();
     this.#renewals = new Runner({
       action,
       clock: options.clock,

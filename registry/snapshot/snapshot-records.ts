@@ -128,6 +128,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
     case "publicAddress":
     case "network":
     case "serviceRanges":
+    case "seats":
     case "serviceAddress":
     // Snapshots are passed around; access rights must not be.
     case "acl":

@@ -40,6 +40,8 @@ export type Topic =
   | { readonly kind: "networkPolicies" }
   /** Tokens and policies. */
   | { readonly kind: "acl" }
+  /** The servers whose majority confirms reads. */
+  | { readonly kind: "seats" }
   /** Coordinates of all nodes, or of one. */
   | { readonly kind: "coordinates" }
   | { readonly kind: "nodeCoordinates"; readonly node: string }
@@ -68,6 +70,7 @@ export function topicKey(topic: Topic): string {
     case "queries":
     case "networkPolicies":
     case "acl":
+    case "seats":
     case "coordinates":
       return topic.kind;
     case "session":

@@ -27,6 +27,8 @@ export const serverProblems = {
   "redundancy-reduced": {},
   /** The etcd that the servers run has no quorum. */
   "etcd-no-quorum": { isForDoctor: true },
+  /** A majority of the servers has stopped at once, while their etcd still runs. The others refuse writes and current reads. */
+  "servers-without-majority": { isForDoctor: true },
   /** A member of that etcd does not answer, or does not reach the leader. */
   "etcd-member-down": { explainedBy: [...ownReasons, "machine-down", "server-missing"], isForDoctor: true },
   /** This server has a new address, and does not find the others, which may have moved too; or a server's public address has changed. */

@@ -10,12 +10,14 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
+import type { OpenLink } from "../../../registry/index.ts";
 import { SharedChannels } from "../../agent/own-channel.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { AskNodeRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import type { CertificateIssuer } from "../../trust/certificate-issuer.ts";
 import type { ServerTls } from "../../trust/server-tls.ts";
 import { nodeUnreachable, serverCallerPrefix } from "../session/node-questions.ts";
+import { type LinkOptions, openRevisionLink } from "./revision-link.ts";
 
 /** Time for a connection. It is short, because the caller has another way and a deadline of its own. */
 const reachMs = 1000;
@@ -78,6 +80,19 @@ export class OtherServers {
       if (refusals.length === servers.length) throw nodeUnreachable(target, "disconnected");
       return undefined;
     }
+  }
+
+  /** Returns undefined if the process answers at none of the addresses. */
+  async link(
+    addresses: readonly string[],
+    ends: Pick<LinkOptions, "own" | "other" | "silenceMs">,
+  ): Promise<OpenLink | undefined> {
+    for (const address of addresses) {
+      const tls = await this.#trust?.credentials().catch(() => undefined);
+      const link = tls && (await openRevisionLink(address, { ...ends, tls, clock: this.#clock }));
+      if (link) return link;
+    }
+    return undefined;
   }
 
   #currentCredentials(issuer: CertificateIssuer): Promise<ServerTls> {

@@ -11,6 +11,8 @@ import { serveHttpStream } from "./http-stream.ts";
 import { type UnaryContext, unaryCalls } from "./unary-calls.ts";
 
 export interface CallsContext extends UnaryContext {
+  /** Resolves when the reads of all servers see what a call has written. */
+  readonly spread: () => Promise<void> | undefined;
   /** Called when a call fails for any reason other than a disconnected caller. */
   readonly log: (method: UnaryName, error: unknown) => void;
 }
@@ -22,7 +24,7 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
     const method = controlService[name] as ServedMethod<UnaryInput<Name>, UnaryOutput<Name>>;
     const answer = unary(
       (request: UnaryInput<Name>, { signal, caller }) =>
-        works[name](request, signal, tenantOfIdentity(caller.certified?.identity)),
+        works[name](request, signal, tenantOfIdentity(caller.certified?.identity)).finally(context.spread),
       (error) => {
         // Failures of `askNode` are not logged: the asking node reports them itself, and may repeat its question every
         // second.

@@ -38,6 +38,7 @@ import { namesOfNode } from "../../trust/serving-names.ts";
 import { successionsSince } from "../../trust/succession.ts";
 import {
   type Admission,
+  type ConnectionSink,
   TlsListener,
   type TlsListenerOptions,
   tlsListenerLimits,
@@ -60,6 +61,7 @@ export interface SecureListenerOptions {
   readonly unauthenticated: GrpcServer;
   /** A separate server for links of other datacenters. */
   readonly links: GrpcServer;
+  readonly servers: ConnectionSink;
   /** Server name in the certificate. */
   readonly name: string;
   readonly trust: CertificateIssuer;
@@ -117,6 +119,7 @@ export async function listenSecurely(
       renewedUntilMs: (holder) => trust.validUntilMs(holder),
       nodes: grpc,
       links: options.links,
+      servers: options.servers,
       unauthenticated,
       admission,
       limits: {

@@ -67,6 +67,8 @@ export interface SessionContext {
   readonly version: string;
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
+  /** Resolves when the reads of all servers see what this one has written. */
+  readonly spread?: () => Promise<void> | undefined;
   readonly pools: PoolService;
   readonly store: Store;
   readonly pulse?: Pulse | undefined;
@@ -428,6 +430,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         { registry, writer, node, epoch, admit: this.#admit },
         message,
       );
+      await this.#context.spread?.();
       this.#registrationsPending -= 1;
       this.#expectsFullSync = !answer.inSync;
       const { sequence } = message;

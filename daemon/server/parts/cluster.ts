@@ -9,6 +9,7 @@ import type { EtcdMember } from "../replication/member/etcd-member.ts";
 import { replicationPart } from "../replication/part.ts";
 import { ServerCluster } from "../replication/server-cluster.ts";
 import { serverPart } from "../server-part.ts";
+import { majorityPart } from "./majority.ts";
 import { registryPart, storePart } from "./state.ts";
 import { tokensPart } from "./tokens.ts";
 import { serverWatchPart } from "./watch.ts";
@@ -24,8 +25,12 @@ export const clusterPart = serverPart({
     catalog: registryPart,
     watch: serverWatchPart,
     templates: tokensPart,
+    reads: majorityPart,
   },
-  async open({ clock, teardown, parts, onRolledBack }, { replication, storage, catalog, watch, templates }) {
+  async open(
+    { clock, teardown, parts, onRolledBack },
+    { replication, storage, catalog, watch, templates, reads },
+  ) {
     const delist = () => Promise.all(parts.hooks.map(async (hooks) => hooks.delist?.()));
     const onForgotten = () => {
       for (const hooks of parts.hooks) hooks.serverForgotten?.();
@@ -42,6 +47,7 @@ export const clusterPart = serverPart({
       clock,
       barrier: () => catalog.registry.barrier(),
       delist,
+      vacateSeat: reads.forget,
       onForgotten,
       templates,
     });

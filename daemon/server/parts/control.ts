@@ -29,6 +29,7 @@ import { ShutOutNodes } from "../shut-out-nodes.ts";
 import { guardedPools } from "../tenant-pools.ts";
 import { apiPart, federationPart, issuerPart } from "./backends.ts";
 import { levelPart } from "./level.ts";
+import { majorityPart } from "./majority.ts";
 import { questionsPart } from "./questions.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 import { serverWatchPart } from "./watch.ts";
@@ -48,10 +49,11 @@ export const controlPart = serverPart({
     watch: serverWatchPart,
     questions: questionsPart,
     level: levelPart,
+    reads: majorityPart,
   },
   open(
     { options, clock, log, teardown, parts },
-    { address, storage, plan, authority, federation, api, reports, watch, questions, level },
+    { address, storage, plan, authority, federation, api, reports, watch, questions, level, reads },
   ) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
@@ -73,6 +75,7 @@ export const controlPart = serverPart({
     const shutOut = new ShutOutNodes(clock, (node) => registry.isLive(node));
     const [clusters] = parts.earlier("clusters");
     const pulse = new ServerPulse({
+      id: reads.process,
       store,
       registry,
       clock,
@@ -106,6 +109,7 @@ export const controlPart = serverPart({
       },
       store,
       pulse,
+      majority: reads.majority,
       askElsewhere,
       http: serveForwarded(sharingCalls(forwarded, controlServerLimits, clock)),
       clock,

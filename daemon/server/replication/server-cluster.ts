@@ -29,6 +29,8 @@ export interface ClusterParts {
   readonly barrier: () => Promise<unknown>;
   /** Removes this server from the service `consul`. */
   readonly delist: () => Promise<unknown>;
+  /** Lets the other servers confirm reads without the server of this member. */
+  readonly vacateSeat?: (member: string) => Promise<void>;
   readonly onForgotten: () => void;
   readonly templates: () => NonNullable<ServerList["templates"]>;
 }
@@ -164,7 +166,11 @@ export class ServerCluster implements ClusterBackend {
         "DAEMON_SERVER_RUNNING",
         `forget server ${found.name}: the server is running; run \`heddle server leave\` on its host`,
       );
-    await member.forget(found.etcd.address);
+    const { address } = found.etcd;
+    const lost = member.lastView?.members.find((each) => each.address === address);
+    // First, because a member that is gone can no longer be named. Without a quorum, the removal gives the better error.
+    if (lost && member.lastView?.hasQuorum) await this.#parts.vacateSeat?.(lost.id);
+    await member.forget(address);
     await this.#forgetAddresses(found.name);
     // The next pass repeats this, also for a server whose presence has yet to expire.
     await this.follow(member, await member.members()).catch(() => undefined);

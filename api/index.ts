@@ -77,6 +77,7 @@ export {
   fabricStatusPath,
   fabricStatusShape,
   type ProblemKind,
+  type ProblemPlace,
   problemCode,
 } from "./heddle/fabric-status.ts";
 export {
@@ -165,8 +166,8 @@ export {
   failedRow,
   problemKinds,
   problemRows,
+  shownRow,
   statusRow,
-  unknownFix,
 } from "./heddle/status-row.ts";
 export const loadCheckTargets = () => import("./access/check-targets.ts");
 

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
-import { describeProblem, type Problem } from "../base/problems/index.ts";
+import { type Advice, describeProblem, wordsOf } from "../base/problems/index.ts";
 import {
   copiedMachine,
   endedProcesses,
@@ -77,9 +77,9 @@ async function asCopy(dataDir: string): Promise<FabricError | undefined> {
 }
 
 /** Returns undefined also for a user who may not read the run directory, which the failure already says. */
-function endedProcess(runDir: string): Problem | undefined {
+function endedProcess(runDir: string): Advice | undefined {
   try {
-    return endedProcesses(runDir)[0];
+    return endedProcesses(runDir).map(wordsOf)[0];
   } catch {
     return undefined;
   }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { FabricError } from "../base/errors/index.ts";
+import { wordsOf } from "../base/problems/index.ts";
 import { askProcess, silenceOf } from "./silent-process.ts";
 
 const running = { role: "agent", pid: process.pid } as const;
@@ -7,9 +8,10 @@ const timeOut = () =>
   Promise.reject(new FabricError("API_TIMEOUT", "late", { details: { timeoutMs: 30_000 } }));
 
 test("askProcess() names a process of this host that lets the request time out", async () => {
-  expect(silenceOf(await askProcess(running, timeOut).catch((error: unknown) => error))).toEqual({
+  const silence = silenceOf(await askProcess(running, timeOut).catch((error: unknown) => error));
+  expect(silence && wordsOf(silence)).toEqual({
     summary: `heddle agent (process ${process.pid}) does not answer within 30 s`,
-    cure: expect.stringContaining(`kill -9 ${process.pid}`),
+    fix: expect.stringContaining(`kill -9 ${process.pid}`),
   });
 });
 

@@ -3,14 +3,9 @@
  * only a timeout, whose usual advice is to run `heddle status`. That command and `heddle doctor` name the process instead.
  */
 import { FabricError, isFabricError } from "../base/errors/index.ts";
+import type { Problem } from "../base/problems/index.ts";
 import { formatDuration } from "../base/text/index.ts";
 import { isSuspended, type RunningProcess } from "../daemon/index.ts";
-
-/** In the form of a problem of `heddle doctor`. */
-export interface Silence {
-  readonly summary: string;
-  readonly cure: string;
-}
 
 /**
  * Sends a request, unless the process is suspended.
@@ -39,9 +34,10 @@ export async function askProcess<T>(
 }
 
 /** Returns undefined for any other error than that of `askProcess`. */
-export function silenceOf(error: unknown): Silence | undefined {
+export function silenceOf(error: unknown): Problem | undefined {
   if (!isFabricError(error, "DAEMON_NOT_ANSWERING")) return undefined;
-  return { summary: String(error.details["summary"]), cure: String(error.details["cure"]) };
+  const { summary, cure } = error.details;
+  return { code: "process-silent", facts: { summary: String(summary), fix: String(cure) } };
 }
 
 function assertNotSuspended(running: RunningProcess): void {

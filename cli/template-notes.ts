@@ -1,7 +1,7 @@
 /** Tells the operator when a change of the servers affects a machine template, whose join line only a person can change. */
 import type { ServerList } from "../api/index.ts";
 import { printable } from "../base/files/index.ts";
-import { templateRenewal } from "../daemon/index.ts";
+import { templateRenewal } from "../base/problems/index.ts";
 
 type List = Pick<ServerList, "templates"> & {
   readonly servers: readonly Pick<ServerList["servers"][number], "id" | "name" | "address">[];

@@ -9,6 +9,7 @@ export {
   type Examination,
   examineHost,
   type HostUses,
+  obstacleOf,
   poolWarnings,
 } from "../host/index.ts";
 export type { NodePath } from "./agent/dataplane/node-paths.ts";
@@ -58,7 +59,6 @@ export type { InspectedMember } from "./server/replication/member/inspected-memb
 export { replicatedList } from "./server/replication/server-list.ts";
 export type { AdvertisedServer } from "./server/reports/server-directory.ts";
 export { listValue } from "./server/shared-settings.ts";
-export { templateRenewal } from "./server/template-renewal.ts";
 
 /** Loads the functions that inspect and stop this machine's member of etcd. */
 export const loadMember = () => import("./server/replication/member/index.ts");

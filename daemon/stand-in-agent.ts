@@ -7,8 +7,7 @@
  */
 import { failedRow } from "../api/index.ts";
 import { pause, systemClock } from "../base/clock/index.ts";
-import { describeFault, type Fault, faultOf, messageOf } from "../base/errors/index.ts";
-import { problemOfFault } from "../base/problems/index.ts";
+import { describeFault, type Fault, faultOf, messageOf, prefixed } from "../base/errors/index.ts";
 import { type RunningAgent, startAgent } from "./agent/agent.ts";
 import { type AgentPart, agentPart } from "./agent/agent-part.ts";
 import type { AgentOptions } from "./process/options.ts";
@@ -27,7 +26,8 @@ export class StandInAgent {
   #interrupt: (() => void) | undefined;
 
   constructor(parts: readonly AgentPart[], options: AgentOptions) {
-    const status = () => [failedRow("store", problemOfFault("store-lost", this.#why()))];
+    const facts = () => ({ kind: "unopened", ...prefixed("", this.#why()) }) as const;
+    const status = () => [failedRow("store", { code: "store-lost", facts: facts() })];
     this.#parts = [...parts, agentPart({ name: "store", open: () => ({ status }) })];
     // The certificate for HTTPS comes from the server.
     const { https: _, ...withoutHttps } = options;

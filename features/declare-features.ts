@@ -3,15 +3,19 @@ import { declareErrors } from "../base/errors/index.ts";
 import { declareProblems } from "../base/problems/index.ts";
 import * as features from "./declared.ts";
 
-type Codes<Key extends string, Feature = (typeof features)[keyof typeof features]> =
-  Feature extends Record<Key, infer Section> ? keyof Section : never;
+type Section<Key extends string, Feature = (typeof features)[keyof typeof features]> =
+  Feature extends Record<Key, infer Entries> ? Entries : never;
+
+type Codes<Entries> = Entries extends unknown ? keyof Entries : never;
+
+type Merged<Entries> = { [Code in Codes<Entries>]: Extract<Entries, Record<Code, unknown>>[Code] };
 
 declare module "../base/errors/index.ts" {
-  interface FeatureErrors extends Record<Codes<"errors">, true> {}
+  interface FeatureErrors extends Merged<Section<"errors">> {}
 }
 
 declare module "../base/problems/index.ts" {
-  interface FeatureProblems extends Record<Codes<"problems">, true> {}
+  interface FeatureProblems extends Merged<Section<"problems">> {}
 }
 
 /** Every process calls it before its first command or request. */

@@ -19,10 +19,9 @@ export {
   flagOf,
 } from "./docker/engine-dns/engine-process.ts";
 export { type DnsChange, installEngineDns, uninstallEngineDns } from "./docker/engine-dns/install.ts";
-export { lanFix } from "./docker/engine-dns/other-resolvers.ts";
 export { installNetavark, uninstallNetavark } from "./docker/netavark/install.ts";
+export { lanFix } from "./docker/problems.ts";
 export type { Encryption } from "./encryption/routes.ts";
-export type { FastPathObstacle } from "./fast-path/obstacles.ts";
 export { KubernetesClient } from "./kubernetes/client/client.ts";
 export type { KubernetesObject } from "./kubernetes/client/objects/object.ts";
 export { nodeNameInFabric } from "./kubernetes/cluster-access.ts";

@@ -7,7 +7,7 @@ import type { HostView } from "./doctor/host-view.ts";
 import type { UnknownRules } from "./firewalls/known/naming.ts";
 import type { UnknownRulesOptions } from "./firewalls/known/unknown-rules.ts";
 
-export { shellLine } from "./doctor/check.ts";
+export { obstacleOf } from "./doctor/check.ts";
 export { openFilesLimit } from "./doctor/checks/open-files.ts";
 export type { Examination } from "./doctor/examine.ts";
 export { type HostView, systemHost } from "./doctor/host-view.ts";

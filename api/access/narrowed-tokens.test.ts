@@ -1,5 +1,6 @@
 /** Tests the policies beside `builtin/tenant`: those that restrict, those that share, and those that ask for too much. */
 import { expect, test } from "vitest";
+import { wordsOf } from "../../base/problems/index.ts";
 import { narrowedTokens, tenantTokenProblems } from "../../registry/index.ts";
 import { tenantFabric } from "../../test/fixtures/tenant-fabric.ts";
 
@@ -149,7 +150,8 @@ test("a policy that grows later has no effect, and is reported until the fix is 
     expect(await statusOf(SecretID, "GET", target)).toBe(403);
   expect(await statusOf(SecretID, "PUT", "/v1/kv/physics/a")).toBe(200);
   expect(tenantTokenProblems(registry.acl, "genomics")).toEqual([]);
-  expect(tenantTokenProblems(registry.acl, "physics")).toEqual([
+  const code = "tenant-policy-without-effect";
+  expect(tenantTokenProblems(registry.acl, "physics").map((facts) => wordsOf({ code, facts }))).toEqual([
     {
       summary: `policy p1 grants more than tenant physics can have, without effect on token ${AccessorID}`,
       fix: expect.stringContaining(`\`heddle acl token update ${AccessorID} --policy NAME\``),

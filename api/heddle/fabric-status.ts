@@ -1,7 +1,7 @@
 /** The status of the whole fabric: the response of `/v1/heddle/status/fabric`. `sinceMs` and `…AtMs` are Unix times. */
 
 import * as z from "zod";
-import type { ProblemCode } from "../../base/problems/index.ts";
+import type { ProblemCode, ShownProblem } from "../../base/problems/index.ts";
 import { models } from "./shapes.ts";
 import { problemKinds } from "./status-row.ts";
 
@@ -180,5 +180,7 @@ export const fabricStatusShape = z
   .register(models, { id: "FabricStatus" });
 
 export type FabricStatus = z.infer<typeof fabricStatusShape>;
-export type FabricProblem = z.infer<typeof problem>;
+/** The place of a problem in the status of the fabric. */
+export type ProblemPlace = Omit<z.infer<typeof problem>, "code" | "summary" | "fix">;
+export type FabricProblem = ShownProblem & ProblemPlace;
 export type ProblemKind = FabricProblem["kind"];

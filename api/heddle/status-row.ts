@@ -1,5 +1,5 @@
 /** A row of `heddle status`. One that is degraded or has failed lists its problems, and its summary is made from them. Pure. */
-import { describeProblem, type Problem } from "../../base/problems/index.ts";
+import { describeProblem, type Problem, type ShownProblem, shown } from "../../base/problems/index.ts";
 
 interface RowBase {
   /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
@@ -13,7 +13,7 @@ interface RowBase {
 export type ComponentStatus = RowBase &
   (
     | { readonly state: "ok" | "starting"; readonly problems?: never }
-    | { readonly state: "degraded" | "failed"; readonly problems: readonly Problem[] }
+    | { readonly state: "degraded" | "failed"; readonly problems: readonly ShownProblem[] }
   );
 
 interface RowWords {
@@ -24,8 +24,16 @@ interface RowWords {
   readonly details?: RowBase["details"];
 }
 
-export function statusRow(name: string, found: readonly Problem[], words: RowWords = {}): ComponentStatus {
-  const problems = found.map(withoutOwner);
+export function statusRow(name: string, problems: readonly Problem[], words: RowWords = {}): ComponentStatus {
+  return shownRow(name, problems.map(shown), words);
+}
+
+/** For the problems that another process has reported. */
+export function shownRow(
+  name: string,
+  problems: readonly ShownProblem[],
+  words: RowWords = {},
+): ComponentStatus {
   const { ok = "", lead, details } = words;
   const text = problems.length > 0 ? problems.map(describeProblem).join(". Also, ") : ok;
   const summary = [lead, text].filter(Boolean).join("; ");
@@ -43,14 +51,8 @@ export function problemRows(
 }
 
 export function failedRow(name: string, problem: Problem): ComponentStatus {
-  return { ...statusRow(name, [problem]), state: "failed", problems: [withoutOwner(problem)] };
+  return { ...statusRow(name, [problem]), state: "failed", problems: [shown(problem)] };
 }
-
-function withoutOwner({ tenant: _, entry: __, mentions: ___, ...shown }: Problem): Problem {
-  return shown;
-}
-
-export const unknownFix = "run `heddle status` and `heddle doctor` there";
 
 /** The kinds of the problems of the fabric. Causes stand before their consequences. */
 export const problemKinds = [

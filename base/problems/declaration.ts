@@ -1,10 +1,21 @@
 /**
- * The declaration of a problem's code: how it relates to others, and what a tenant reads of it. Without `effect` and `forOwner`,
- * the problem is the operator's alone. Tailscale's package `health` declares its warnings in the same way.
+ * The declaration of a problem's code: its words, how it relates to others, and what a tenant reads of it. Without `effect` and
+ * `forOwner`, the problem is the operator's alone. Tailscale's package `health` declares its warnings in the same way.
  */
+
+/** The words of any finding. */
+export interface Advice {
+  /** The cause and its effect. It should hold no counter or age, because each change is reported and stored. */
+  readonly summary: string;
+  readonly fix: string;
+}
+
+/** Makes the sentences of a problem. The parameter gives the type of its facts. */
+export type Words = (facts: never) => Advice;
 
 /** The default of `Code` keeps the literal types of the causes, which `declareProblems` checks. */
 export interface ProblemDeclaration<Code = `${string}-${string}`> {
+  readonly words: Words;
   /** While a machine has one of these problems, this one is a consequence there, and is left out. */
   readonly explainedBy?: readonly Code[];
   /** `heddle doctor` counts it among its own findings, although only a running process can observe it. */
@@ -22,6 +33,5 @@ export interface ProblemDeclaration<Code = `${string}-${string}`> {
     | { readonly summary?: never; readonly fix?: string };
 }
 
-export type ProblemDeclarations = Readonly<Record<string, ProblemDeclaration>>;
-
-export const askOperator = "ask the operator, for whom `heddle status --fabric` shows the cause";
+/** A code that has only words is declared by them alone. */
+export type ProblemDeclarations = Readonly<Record<string, ProblemDeclaration | Words>>;

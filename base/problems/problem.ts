@@ -1,12 +1,9 @@
-/** A problem is a value: programs read its code, its subject and its owner, and only people read its words. */
-import type { ProblemCode } from "./registry.ts";
-
-/** The words of any finding. */
-export interface Advice {
-  /** The cause and its effect. It should hold no counter or age, because each change is reported and stored. */
-  readonly summary: string;
-  readonly fix: string;
-}
+/**
+ * A problem is data: a code, an owner and its facts. Always holds: only `wordsOf` makes its sentences, from the declaration of
+ * its code, and no program reads them.
+ */
+import type { Advice } from "./declaration.ts";
+import { type FactsOf, type ProblemCode, traitsOf } from "./registry.ts";
 
 /** A thing that a problem tells of. `services` stands for any service of the owner, and `tokens` for its ACL tokens. */
 export type Mention = { readonly service: string } | { readonly node: string } | "services" | "tokens";
@@ -21,25 +18,41 @@ interface Ownership {
   readonly mentions?: readonly Mention[];
 }
 
-export interface Problem extends Advice, Ownership {
-  readonly code: ProblemCode;
+interface Located {
   /** The name of the machine that has the problem, if that may be another one than the reporting machine. */
   readonly subject?: string;
 }
 
-/** A problem on its way to a tenant. One with an entry needs no words, and one without a code is in no status of the operator. */
-export type OwnedProblem = Ownership &
-  ({ readonly code: ProblemCode; readonly entry: string } | (Advice & { readonly code?: ProblemCode }));
+export type Problem<Code extends ProblemCode = ProblemCode> = Ownership &
+  Located &
+  { [Each in Code]: { readonly code: Each } & FactsOf<Each> }[Code];
 
-export function describeProblem({ summary, fix }: Advice): string {
-  return `${summary}; ${fix}`;
+/** A problem as it leaves a process, in JSON or in a report. The reader may be of another release, and not know the code. */
+export interface ShownProblem extends Advice, Located {
+  readonly code: ProblemCode;
 }
 
-/** Returns the problem for the words of an error. `fallback` is the fix if they have none. */
-export function problemOfFault(
-  code: ProblemCode,
-  { summary, fix }: { readonly summary: string; readonly fix?: string | undefined },
-  fallback = "see the log",
-): Problem {
-  return { code, summary, fix: fix ?? fallback };
+/** A problem on its way to a tenant. One with an entry needs no words, and one without a code is in no status of the operator. */
+export type OwnedProblem = Ownership &
+  (
+    | Problem
+    | { readonly code: ProblemCode; readonly entry: string }
+    | (Advice & { readonly code?: ProblemCode })
+  );
+
+/** A problem of another process has its words already. */
+export function wordsOf(problem: Problem | Advice): Advice {
+  if ("summary" in problem) return problem;
+  const { words } = traitsOf(problem.code);
+  return (words as (facts: unknown) => Advice)("facts" in problem ? problem.facts : undefined);
+}
+
+export function shown(problem: Problem): ShownProblem {
+  const { code, subject } = problem;
+  return { code, ...(subject !== undefined && { subject }), ...wordsOf(problem) };
+}
+
+export function describeProblem(problem: Problem | Advice): string {
+  const { summary, fix } = wordsOf(problem);
+  return `${summary}; ${fix}`;
 }

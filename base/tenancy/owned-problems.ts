@@ -2,7 +2,7 @@
  * Makes a tenant's words from the problems that it owns. Pure. Always holds: a problem with an entry gives nothing but that
  * entry, and a code whose declaration lacks `forOwner` gives nothing at all.
  */
-import { type Advice, type OwnedProblem, traitsOf } from "../problems/index.ts";
+import { type Advice, type OwnedProblem, type Problem, traitsOf, wordsOf } from "../problems/index.ts";
 import { someOf } from "../text/index.ts";
 
 /** The part of the fabric on which the problems of one tenant may depend. */
@@ -32,6 +32,7 @@ export function wordsForOwner(problem: OwnedProblem): Advice | undefined {
   const { code, entry } = problem;
   const words = code === undefined ? {} : traitsOf(code).forOwner;
   if (entry !== undefined) return words?.summary && { summary: words.summary(entry), fix: words.fix };
-  if (!words || words.summary || !("summary" in problem)) return undefined;
-  return { summary: problem.summary, fix: words.fix ?? problem.fix };
+  if (!words || words.summary) return undefined;
+  const { summary, fix } = wordsOf(problem as Problem | Advice);
+  return { summary, fix: words.fix ?? fix };
 }

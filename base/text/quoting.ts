@@ -16,6 +16,11 @@ export function shellWord(text: string): string {
   return `$'${text.replace(/[^\w ./-]/gu, (char) => Array.from(new TextEncoder().encode(char), octal).join(""))}'`;
 }
 
+/** Joins commands into one shell line that stops at the first failure. */
+export function shellLine(commands: readonly (readonly string[])[]): string {
+  return commands.map((command) => command.map(shellWord).join(" ")).join(" && ");
+}
+
 /** Returns the last words of a command, for names that may begin with a dash and must not become options. */
 export function shellOperands(...texts: readonly string[]): string {
   return [...(texts.some((text) => text.startsWith("-")) ? ["--"] : []), ...texts.map(shellWord)].join(" ");

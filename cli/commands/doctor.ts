@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { type Problem, traitsOf } from "../../base/problems/index.ts";
+import { type Problem, type ShownProblem, shown, traitsOf } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import {
   apiSockets,
@@ -13,6 +13,7 @@ import {
   endedProcesses,
   examineHost,
   type HostUses,
+  obstacleOf,
   type RunningProcess,
   runningProcesses,
   runsEtcd,
@@ -23,7 +24,7 @@ import { confirmedReading, hasSettled, settleTimeoutMs } from "../confirmed-read
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
 import { checkRoot } from "../privileges.ts";
-import { askProcess, type Silence, silenceOf } from "../silent-process.ts";
+import { askProcess, silenceOf } from "../silent-process.ts";
 import { summaryText, terminalColumns } from "../summary-layout.ts";
 
 interface DoctorOptions {
@@ -43,7 +44,7 @@ interface Reported {
     | { readonly controlPort: number; readonly isControlDualStack: boolean };
   readonly rows?: readonly ComponentStatus[];
   readonly gap?: Gap;
-  readonly silence?: Silence | undefined;
+  readonly silence?: Problem | undefined;
 }
 
 const fabricGap: Gap = {
@@ -115,28 +116,15 @@ async function examineOnce({ runDir, dataDir, fix = false }: DoctorOptions): Pro
     .filter(({ name, state }) => state !== "ok" && name !== "host");
   const distinct = [...new Map(rows.map((row) => [row.name, row])).values()];
   // A running process observes causes that no single look at the host shows.
-  const observed = distinct.flatMap((row) =>
-    problemsOf(row).map(({ code, summary, fix: cure }) => ({
-      code,
-      check: row.name,
-      summary,
-      cure,
-      fixable: false,
-    })),
-  );
+  const observed = distinct.flatMap((row) => problemsOf(row).map((each) => obstacleOf(row.name, each)));
   const degraded = distinct
     .filter((row) => problemsOf(row).length === 0)
     .map(({ name, state, summary }) => ({ name, state, summary }));
-  const silent = [agent, server].flatMap(({ silence }) =>
-    silence ? [{ code: "process-silent" as const, check: "process", ...silence, fixable: false }] : [],
+  const silent = [agent, server].flatMap(({ silence }) => silence ?? []);
+  const ofProcesses = [...endedProcesses(runDir), ...silent].map((each) =>
+    obstacleOf("process", shown(each)),
   );
-  const ended = endedProcesses(runDir).map(({ fix: cure, ...problem }) => ({
-    ...problem,
-    check: "process",
-    cure,
-    fixable: false,
-  }));
-  const obstacles = [...ended, ...silent, ...examined.obstacles, ...observed];
+  const obstacles = [...ofProcesses, ...examined.obstacles, ...observed];
   return {
     ...examined,
     obstacles,
@@ -156,7 +144,7 @@ async function fastPathNotes({ facts }: Reported): Promise<readonly string[]> {
 }
 
 /** A failed row is always a problem, as it is for the exit status of `heddle status`. */
-function problemsOf(row: ComponentStatus): readonly Problem[] {
+function problemsOf(row: ComponentStatus): readonly ShownProblem[] {
   const { problems = [] } = row;
   if (row.state === "failed")
     return problems.map((problem) => ({ ...problem, summary: `${row.name} has failed: ${problem.summary}` }));

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { FastPathObstacle } from "../../features/index.ts";
 import { chooseFastPath } from "./fast-path.ts";
 import { Settings } from "./settings.ts";
 
@@ -10,7 +9,7 @@ interface Case {
   readonly hasJournal?: boolean;
   readonly fastPathVariable?: boolean;
   readonly asked?: boolean;
-  readonly obstacle?: FastPathObstacle;
+  readonly obstacle?: string;
 }
 
 async function choose({ lines = "", block, hasJournal = false, fastPathVariable, asked, obstacle }: Case) {
@@ -25,7 +24,7 @@ async function choose({ lines = "", block, hasJournal = false, fastPathVariable,
   return { value: settings.with("join", choice.settings).value("fast-path"), notes: choice.notes.join("\n") };
 }
 
-const old: FastPathObstacle = { kind: "old kernel", cause: "this kernel lacks tcx" };
+const old = "this kernel lacks tcx";
 const named = /--no-fast-path.*be_liberal.*logs miss.*a second late.*steps aside/s;
 const nothing = /^$/;
 

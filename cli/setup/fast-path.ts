@@ -4,7 +4,7 @@
  * Always holds: only an option changes a machine that has its block of settings. The choice for a new machine is written with
  * that block, so a command that was killed keeps it.
  */
-import { type FastPathObstacle, loadFastPathObstacles } from "../../features/index.ts";
+import { loadFastPathObstacles } from "../../features/index.ts";
 import { switchOf } from "../config/parse-config.ts";
 import { environmentPath, type Machine } from "./plan.ts";
 import { refused, type SettingValues, type SetupCommand } from "./settings.ts";
@@ -28,7 +28,7 @@ export async function chooseFastPath(
   command: SetupCommand,
   machine: Pick<Machine, "settings" | "hasJournal" | "fastPathVariable">,
   asked: boolean | undefined,
-  findObstacle: () => Promise<FastPathObstacle | undefined> = obstacleOfHost,
+  findObstacle: () => Promise<string | undefined> = obstacleOfHost,
 ): Promise<FastPathChoice> {
   const { settings, hasJournal, fastPathVariable } = machine;
   const isNegated = switchOf(settings.value("no-fast-path") ?? "") === true;
@@ -43,9 +43,8 @@ export async function chooseFastPath(
   const staysOff = chosen === false || (chosen === undefined && settings.owner !== undefined);
   if (staysOff || (hasJournal && !isChange)) return { settings: values, notes: [] };
 
-  const obstacle = await findObstacle();
-  if (!obstacle) return { settings: chosen ? values : { "fast-path": "true" }, notes: consequences };
-  const { cause } = obstacle;
+  const cause = await findObstacle();
+  if (!cause) return { settings: chosen ? values : { "fast-path": "true" }, notes: consequences };
   if (!chosen) return { settings: {}, notes: [`The fast path stays off, because ${cause}.`] };
   return { settings: values, notes: [...consequences, `  It stays idle while ${cause}.`] };
 }

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { worded } from "../../test/fixtures/worded.ts";
 import { CertificateKeeper, invalidCertificates, isValidAt } from "./certificate-keeper.ts";
 
 const hourMs = 3600_000;
@@ -46,7 +47,7 @@ test.each([
   issuer.isUp = false;
   clock.jumpWall(jumpMs);
   await clock.advance(600_000);
-  expect(invalidCertificates(clock)).toMatchObject([
+  expect(invalidCertificates(clock).map(worded)).toMatchObject([
     { code: "certificate-invalid", summary: expect.stringContaining(`the certificate ${state}`) },
   ]);
   expect(invalidCertificates(new ManualClock())).toEqual([]);

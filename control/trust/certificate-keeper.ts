@@ -86,12 +86,7 @@ export class CertificateKeeper {
     const life = this.#options.life();
     const nowMs = clock.wallMs();
     if (!life || isValidAt(life, nowMs)) return undefined;
-    const state = nowMs < life.fromMs ? "is not valid yet" : "has expired";
-    return {
-      code: "certificate-invalid",
-      summary: `${title} ${state} by the clock of this host, and is being replaced`,
-      fix: "wait a minute; if the problem stays, check that the servers are reachable and that the clocks are right",
-    };
+    return { code: "certificate-invalid", facts: { title, isEarly: nowMs < life.fromMs } };
   }
 
   /** Renews now, whatever the certificate's age, and again until that succeeds. Resolves after the first attempt. */

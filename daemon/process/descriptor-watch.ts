@@ -9,9 +9,7 @@
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, every, type Timer } from "../../base/clock/index.ts";
-import { FabricError, prefixed } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
-import { ago } from "../../base/text/index.ts";
+import { FabricError, faultOf } from "../../base/errors/index.ts";
 import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
@@ -41,11 +39,11 @@ class DescriptorWatch {
   /** Nothing unless there was a recent shortage. */
   components(): readonly ComponentStatus[] {
     if (!this.#shortage) return [];
-    const fault = prefixed(
-      `${ago(this.#clock.monotonicMs() - this.#shortage.seenMs)}: `,
-      this.#shortage.error,
-    );
-    return problemRows("descriptors", [problemOfFault("descriptors-exhausted", fault)]);
+    const facts = {
+      ageMs: this.#clock.monotonicMs() - this.#shortage.seenMs,
+      ...faultOf(this.#shortage.error),
+    };
+    return problemRows("descriptors", [{ code: "descriptors-exhausted", facts }]);
   }
 
   close(): void {

@@ -26,9 +26,10 @@ export {
 } from "./options.ts";
 export type { ProcessContext } from "./part.ts";
 export { certificateFilesPart } from "./status/certificate-files-part.ts";
-export { clockFinding, clockRow, type NodeClock, nodeClockShape, serverClockRow } from "./status/clocks.ts";
+export { clockRow, type NodeClock, nodeClockShape, serverClockRow } from "./status/clocks.ts";
 export { filesPart } from "./status/files-part.ts";
 export { nearEnd } from "./status/near-end.ts";
+export { fabricProblem, rowProblem } from "./status/row-problem.ts";
 export { type FailingRow, failingRows, shortened } from "./status/row-watch.ts";
 export {
   type Announced,

@@ -22,7 +22,7 @@ import {
 } from "../../api/index.ts";
 import { type Clock, failingWork, waitInBackground } from "../../base/clock/index.ts";
 import { FabricError, faultOf, messageOf } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { invalidCertificates } from "../../control/index.ts";
 import { fabricStatusLimits } from "./limits.ts";
@@ -151,15 +151,18 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
         if (this.#statusFailures.get(name) !== messageOf(error))
           this.#log.error({ error, part: name }, "read the status of a part");
         this.#statusFailures.set(name, messageOf(error));
-        const summary = `read its status: ${messageOf(error)}`;
-        rows.unshift(failedRow(name, { code: "part-unreadable", summary, fix: "see the log" }));
+        rows.unshift(
+          failedRow(name, { code: "part-unreadable", facts: { kind: "status", error: messageOf(error) } }),
+        );
       }
     }
     rows.push(...this.#backgroundWork(), ...problemRows("certificates", invalidCertificates(this.#clock)));
-    const unmeasured = [...this.#metricFailures].map(([name, message]) => `${name} (${message})`);
-    if (unmeasured.length === 0) return rows;
-    const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}`;
-    return [...rows, statusRow("metrics", [{ code: "part-unreadable", summary, fix: "see the log" }])];
+    const failures = [...this.#metricFailures];
+    if (failures.length === 0) return rows;
+    return [
+      ...rows,
+      statusRow("metrics", [{ code: "part-unreadable", facts: { kind: "metrics", failures } }]),
+    ];
   }
 
   async metrics(): Promise<readonly Metric[]> {
@@ -185,8 +188,8 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     for (const { action, error } of failing)
       if (!this.#failingWork.has(action)) this.#log.warn({ error, action }, "background work keeps failing");
     this.#failingWork = new Set(failing.map(({ action }) => action));
-    const problems = failing.map(({ action, error }) =>
-      problemOfFault("work-failing", faultOf(error, `${action}: `)),
+    const problems = failing.map(
+      ({ action, error }): Problem => ({ code: "work-failing", facts: { action, ...faultOf(error) } }),
     );
     return problemRows("background work", problems);
   }

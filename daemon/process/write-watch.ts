@@ -10,18 +10,12 @@
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
 import { type FabricError, isFabricError } from "../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../base/problems/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import type { Store } from "../../store/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 
 const trialKey = "write-trial";
-
-const uncertain: Problem = {
-  code: "writes-uncertain",
-  summary: "writes keep ending with an unknown outcome, although the store takes others",
-  fix: "check the disks of the store's members and the network between them; `heddle server ls` shows the members",
-};
 
 export interface WriteWatchOptions {
   /** Name of the component. */
@@ -78,15 +72,16 @@ export class WriteWatch {
     };
   }
 
-  /** Nothing while the store accepts writes. */
   components(): readonly ComponentStatus[] {
-    const { name } = this.#options;
-    if (this.#failure) return problemRows(name, [problemOfFault("writes-refused", this.#failure)]);
+    return problemRows(this.#options.name, this.problems());
+  }
+
+  problems(): Problem[] {
+    if (this.#failure) return [{ code: "writes-refused", facts: this.#failure }];
     const isRecent = this.#sinceIncidentMs() < resourceLimits.uncertainCalmMs;
-    return problemRows(
-      name,
-      isRecent && this.#incidents >= resourceLimits.uncertainIncidentsMin ? [uncertain] : [],
-    );
+    return isRecent && this.#incidents >= resourceLimits.uncertainIncidentsMin
+      ? [{ code: "writes-uncertain" }]
+      : [];
   }
 
   #sinceIncidentMs(): number {

@@ -14,23 +14,14 @@
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
-import {
-  olderStoreOfTenantFix,
-  otherStoreFix,
-  type PoolAuthority,
-  type Testimony,
-} from "../../ipam/index.ts";
+import { outgrownFix } from "../../base/problems/index.ts";
+import type { PoolAuthority, Testimony } from "../../ipam/index.ts";
 import { hasReplaced, storeReplaced } from "../../store/index.ts";
 
 /** A refused agent retries at least every 10 s. */
 const forgetAfterMs = 14_000;
-/** Maximum number of nodes that are remembered, and that the fix names. */
+/** Maximum number of nodes that are remembered. */
 const nodesMax = 1000;
-const namedMax = 5;
-
-const outgrownFix =
-  "run `heddle down` here, and replace this server as a lost one, from an empty data directory; if all other servers are gone for good, stop it, run `heddle recover begin`, and start it";
 
 export interface OwnStore {
   readonly id: string;
@@ -86,40 +77,16 @@ export class ForeignNodes {
 
   /** Returns undefined while no node is refused. */
   component(): ComponentStatus | undefined {
-    if (this.#moveWitness !== undefined)
-      return statusRow("recovery", [
-        {
-          code: "etcd-replaced",
-          summary: `node ${this.#moveWitness} reports that the store has moved to etcd, so this server has an outdated copy, and admits no node`,
-          fix: outgrownFix,
-        },
-      ]);
-    if (this.#witness !== undefined)
-      return statusRow("recovery", [
-        {
-          code: "etcd-replaced",
-          summary: `node ${this.#witness} reports that the quorum was recovered without this server, whose store is outdated`,
-          fix: "run `heddle down` here, and join this server to the recovered one again",
-        },
-      ]);
+    const node = this.#moveWitness ?? this.#witness;
+    const kind = this.#moveWitness === undefined ? "recovered" : "moved";
+    if (node !== undefined) return statusRow("recovery", [{ code: "etcd-replaced", facts: { kind, node } }]);
     this.#forgetOld();
     const nodes = [...this.#refused].flatMap(([node, { isRepeated }]) => (isRepeated ? node : [])).toSorted();
     if (nodes.length === 0) return undefined;
     // Otherwise the backup or the recovery that the other nodes need admits these too.
-    if (nodes.every((node) => this.#refused.get(node)?.isOlder))
-      return statusRow("recovery", [
-        {
-          code: "tenant-nodes-newer",
-          summary: `${count(nodes.length, "machine")} of tenants (${someOf(nodes)}) cannot join, and may show that the store was restored from an older copy`,
-          fix: olderStoreOfTenantFix(nodes),
-        },
-      ]);
+    const isOlder = nodes.every((each) => this.#refused.get(each)?.isOlder);
     return statusRow("recovery", [
-      {
-        code: "nodes-of-other-store",
-        summary: `${count(nodes.length, "node is", "nodes are")} refused (${someOf(nodes)}), because containers there have addresses from another store`,
-        fix: otherStoreFix(nodes.slice(0, namedMax)),
-      },
+      { code: isOlder ? "tenant-nodes-newer" : "nodes-of-other-store", facts: { nodes } },
     ]);
   }
 

@@ -7,7 +7,7 @@ import { type ComponentStatus, type RecoveryBackend, statusRow } from "../../api
 import type { Clock } from "../../base/clock/index.ts";
 import { detach } from "../../base/defects/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import type { Problem } from "../../base/problems/index.ts";
+import { type Problem, wordsOf } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { ControlServer } from "../../control/index.ts";
 import {
@@ -71,11 +71,7 @@ export async function followRecovery(
   return () => ending.abort();
 }
 
-const running: Problem = {
-  code: "recovery-running",
-  summary: "recovery of the address plan in progress, nodes cannot join",
-  fix: "run `heddle recover status` for the next step",
-};
+const running: Problem = { code: "recovery-running", facts: { kind: "own" } };
 
 export function recoveryBackend(
   open: () => Promise<Recovery>,
@@ -138,7 +134,8 @@ async function restoreNode(writer: Pick<RegistryWrites, "upsertNode">, node: Nod
 }
 
 function recovering(recovery: RunningRecovery): FabricError {
-  const older = olderStoreProblem(recovery);
+  const problem = olderStoreProblem(recovery);
+  const older = problem && wordsOf(problem);
   if (older) return new FabricError("IPAM_RECOVERING", `keep session: ${older.summary}`, { fix: older.fix });
   return new FabricError(
     "IPAM_RECOVERING",

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { worded } from "../../test/fixtures/worded.ts";
 import { disagreements, isAdopted, type StoredSetting } from "./shared-settings.ts";
 
 const range = (own: string | undefined, more: Partial<StoredSetting> = {}): StoredSetting => ({
@@ -34,7 +35,7 @@ test("a value that takes nothing away needs no agreement", () => {
 
 test("a problem names the setting, the fabric's value, and the servers with another one", () => {
   expect(disagreements([range(undefined)], servers("old - ?"))).toEqual([]);
-  expect(disagreements([range(undefined)], servers("old new new other -"))).toMatchObject([
+  expect(disagreements([range(undefined)], servers("old new new other -")).map(worded)).toMatchObject([
     {
       code: "settings-differ",
       summary: "the fabric uses `range: old`, but s2, s3 have new, and s4 has other",
@@ -44,7 +45,7 @@ test("a problem names the setting, the fabric's value, and the servers with anot
 
 test("a setting without a stored value is compared between the servers", () => {
   expect(disagreements([], servers("5 5 ?"))).toEqual([]);
-  expect(disagreements([], servers("5 - -"))).toMatchObject([
+  expect(disagreements([], servers("5 - -")).map(worded)).toMatchObject([
     { summary: "the servers differ in `range`: s1 has 5, and s2, s3 have the default" },
   ]);
 });

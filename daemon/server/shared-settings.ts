@@ -6,7 +6,6 @@
  * server then has the new value. The exception is a value that takes nothing away, such as the first ACL policy.
  */
 import type { Problem } from "../../base/problems/index.ts";
-import { someOf } from "../../base/text/index.ts";
 
 /** Values as the operator writes them, by the name of their key in the configuration file. */
 export type SettingValues = Readonly<Record<string, string>>;
@@ -63,36 +62,14 @@ function againstFabric(
   const valueAt = ({ settings }: ServerSettings) => settings?.[name];
   const others = servers.filter((server) => (valueAt(server) ?? current) !== current);
   if (current === undefined || others.length === 0) return undefined;
-  const keep = `set \`${name}: ${current}\` on ${namesOf(others)}, and restart there`;
   // The servers that disagreed are gone, and a restart alone must not change the value.
   const isUnanimous = new Set(servers.map(valueAt)).size === 1;
-  return {
-    code: "settings-differ",
-    summary: `the fabric uses \`${name}: ${current}\`, but ${valuesOf(name, others)}`,
-    fix: isUnanimous
-      ? `${keep}; to change the fabric's value, set the new one again afterwards`
-      : `${keep}; to change the fabric's value, restart every server with the new one`,
-  };
+  return { code: "settings-differ", facts: { kind: "fabric", name, current, servers: others, isUnanimous } };
 }
 
 function amongServers(name: string, servers: readonly ServerSettings[]): Problem | undefined {
   if (new Set(servers.map(({ settings }) => settings?.[name])).size < 2) return undefined;
-  return {
-    code: "settings-differ",
-    summary: `the servers differ in \`${name}\`: ${valuesOf(name, servers)}`,
-    fix: "set the same value on all servers, and restart those that you have changed",
-  };
-}
-
-function valuesOf(name: string, servers: readonly ServerSettings[]): string {
-  const byValue = Map.groupBy(servers, ({ settings }) => settings?.[name] ?? "the default");
-  return [...byValue]
-    .map(([value, having]) => `${namesOf(having)} ${having.length === 1 ? "has" : "have"} ${value}`)
-    .join(", and ");
-}
-
-function namesOf(servers: readonly ServerSettings[]): string {
-  return someOf(servers.map(({ name }) => name));
+  return { code: "settings-differ", facts: { kind: "servers", name, servers } };
 }
 
 /** Writes a list as the configuration file takes it. The order means nothing. */

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { worded } from "../../test/fixtures/worded.ts";
 import { ShutOutNodes } from "./shut-out-nodes.ts";
 
 test("a machine is a problem while it is refused again and again, until it joins or stops trying", async () => {
@@ -11,7 +12,7 @@ test("a machine is a problem while it is refused again and again, until it joins
   await clock.advance(20_000);
   expect(nodes.problems()).toEqual([]);
   for (const node of lasting) nodes.noteRefusal(node);
-  expect(nodes.problems()).toMatchObject([
+  expect(nodes.problems().map(worded)).toMatchObject([
     { summary: expect.stringContaining("(spot)") },
     { summary: expect.stringContaining("(lab)"), fix: expect.stringContaining("--tenant physics") },
   ]);
@@ -28,5 +29,5 @@ test("the many machines of one tenant do not hide that of another", async () => 
   nodes.noteRefusal({ name: "lab", tenant: "genomics" });
   await clock.advance(20_000);
   nodes.noteRefusal({ name: "lab", tenant: "genomics" });
-  expect(nodes.problems()).toMatchObject([{ summary: expect.stringContaining("(lab)") }]);
+  expect(nodes.problems().map(worded)).toMatchObject([{ summary: expect.stringContaining("(lab)") }]);
 });

@@ -5,7 +5,6 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import type { Problem } from "../../base/problems/index.ts";
-import { count, shellWord, someOf } from "../../base/text/index.ts";
 
 /** A machine with a valid token has joined again by then, and a revoked one has stopped trying. */
 const reportAfterMs = 15_000;
@@ -45,13 +44,7 @@ export class ShutOutNodes {
     const lasting = [...this.#refused].filter(([, each]) => each.lastAtMs - each.firstAtMs >= reportAfterMs);
     return [...Map.groupBy(lasting, ([, { tenant }]) => tenant)].map(([tenant, refused]) => {
       const nodes = refused.map(([node]) => node).toSorted();
-      const command = `heddle token create --ephemeral${tenant ? ` --tenant ${shellWord(tenant)}` : ""}`;
-      return {
-        code: "nodes-shut-out",
-        ...(tenant && { subject: tenant }),
-        summary: `${count(nodes.length, "ephemeral node")} (${someOf(nodes)}) cannot join again with the old token, so the containers there reach no other node`,
-        fix: `run \`${command}\`, and join each of these machines with the new token; or switch them off`,
-      };
+      return { code: "nodes-shut-out", ...(tenant && { subject: tenant }), facts: { nodes, tenant } };
     });
   }
 

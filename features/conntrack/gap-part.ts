@@ -101,11 +101,8 @@ export const gapPart = agentPart({
       },
       status() {
         if (!closer?.problem) return [];
-        const cause = closer.problem.message.split("\n")[0];
-        const summary = `flows that got in while the rules were missing may still be open: ${cause}; the agent keeps trying`;
-        return problemRows("flow repair", [
-          { code: "flows-not-ended", summary, fix: "if this lasts, see the log" },
-        ]);
+        const facts = { kind: "gap", error: closer.problem.message } as const;
+        return problemRows("flow repair", [{ code: "flows-not-ended", facts }]);
       },
     };
   },

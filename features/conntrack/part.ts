@@ -85,10 +85,8 @@ export const flowsPart = agentPart({
       records: () => releases.records(),
       status: () => {
         if (!sweeper.problem) return [];
-        const summary = `tracked connections of removed containers and ports cannot be deleted: ${sweeper.problem.message}`;
-        return problemRows("flows", [
-          { code: "flows-not-ended", summary, fix: "run `modprobe nf_conntrack_netlink`" },
-        ]);
+        const facts = { kind: "removed", error: sweeper.problem.message } as const;
+        return problemRows("flows", [{ code: "flows-not-ended", facts }]);
       },
     };
   },

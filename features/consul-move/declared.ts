@@ -1,8 +1,9 @@
 /** The declarations of the move from Consul. */
 
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { byKind, type Listed, ofFault, type ProblemDeclarations } from "../../base/problems/index.ts";
 import { fabricSettings } from "../../base/tenancy/index.ts";
+import { someOf } from "../../base/text/index.ts";
 
 export const declared = {
   keys: { [fabricSettings]: ["consul-move/"] },
@@ -15,13 +16,32 @@ export const declared = {
   } as const,
   problems: {
     /** A host cannot carry out its part of a move from Consul, or does not know which side is the authority. */
-    "consul-move-stuck": {},
+    "consul-move-stuck": byKind({
+      ahead: () => ({
+        summary: "the servers know an earlier stage of the move, as after a restore, and may refuse writes",
+        fix: "run `heddle consul switch --dry-run` on a server, which records the hosts' stage",
+      }),
+      undecided: () => ({
+        summary: "no server has told this host the decision, so its requests fail",
+        fix: "restore its connection to the servers, and their quorum",
+      }),
+      failed: ofFault(),
+    }),
     /** A service or check of the host's Consul agent cannot be copied, which prevents the switch. */
-    "consul-copy-incomplete": {},
+    "consul-copy-incomplete": ({ obstacles: [first, ...more] }: Listed<"obstacles">) => ({
+      summary: `${more.length > 0 ? "some registrations" : "a registration"} of Consul cannot be copied: ${first}`,
+      fix: "`heddle consul import --dry-run` on a server lists all",
+    }),
     /** A client has changed Consul's keys after the switch to Heddle. */
-    "consul-written-after-switch": {},
+    "consul-written-after-switch": ({ written }: Listed<"written">) => ({
+      summary: `a client has ${written.length > 0 ? `written ${someOf(written)}` : "deleted a key"} in Consul since the switch, past the agents of Heddle; that change is not in Heddle`,
+      fix: "let that client use a host that runs Heddle, repeat its change there, and stop Consul",
+    }),
     /** A host runs Consul without Heddle after the switch, so its clients get outdated data. */
-    "consul-used-after-switch": {},
+    "consul-used-after-switch": ({ hosts }: Listed<"hosts">) => ({
+      summary: `Consul runs without Heddle on ${someOf(hosts)}, so the clients there get outdated data`,
+      fix: "run `heddle join --beside-consul` there, or stop Consul there",
+    }),
   } satisfies ProblemDeclarations,
   /** The move from Consul. */
   errors: {

@@ -9,9 +9,8 @@ import { networkInterfaces } from "node:os";
 import { type AgentBackend, type ComponentStatus, statusRow } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { faultOfMessage } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
-import { count, someOf } from "../../base/text/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import type { ContainerNames, FabricView, TenantHooks } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
@@ -25,6 +24,7 @@ import { endpointRef } from "./driver/network-driver.ts";
 import type { EngineClient } from "./engine/engine-client.ts";
 import type { EngineDns } from "./engine-dns/engine-dns.ts";
 import type { OwnDns } from "./own-dns/own-dns.ts";
+import { containerProblem, countedContainers } from "./problems.ts";
 import type { CheckAccess } from "./registrar/check-scope.ts";
 import type { DockerLabels } from "./registrar/docker-labels.ts";
 import { type ContainerFacts, ownServersIn } from "./registrar/facts.ts";
@@ -214,36 +214,21 @@ function hasPublicIpv6(): boolean {
 function containersComponent(registrar: Registrar): ComponentStatus {
   const status = registrar.status();
   const { engine, socketPath, containers, leftOut, registrations, problems, problemCount, problem } = status;
-  const counted = `${count(containers, "container")}, ${count(registrations, "service or name", "services and names")}`;
+  const counted = countedContainers(status);
   const details = { engine, containers, leftOut, registrations, problems, problem };
   if (engine === "absent") return statusRow("docker", [], { ok: `no engine at ${socketPath}`, details });
-  if (engine === "lost") {
-    const summary = `${socketPath} does not respond (${problem ?? "no response"}); still registered: ${counted}`;
-    return statusRow("docker", [{ code: "docker-lost", summary, fix: "start Docker" }], { details });
-  }
-  const code = "registration-unusable";
-  const flaws = problems
-    .slice(0, problemsInRowMax)
-    .map((each) =>
-      problemOfFault(
-        code,
-        faultOfMessage({ message: `${each.container}: ${each.problem}`, fix: each.fix }),
-        "correct that container",
-      ),
+  if (engine === "lost")
+    return statusRow(
+      "docker",
+      [{ code: "docker-lost", facts: { socketPath, problem, containers, registrations } }],
+      { details },
     );
-  if (problemCount > flaws.length)
-    flaws.push({
-      code,
-      summary: `containers have ${count(problemCount - flaws.length, "further problem")}`,
-      fix: "see the log",
-    });
-  if (status.unrouted) flaws.push({ code: "traefik-labels-unused", ...status.unrouted });
-  if (leftOut > 0)
-    flaws.push({
-      code,
-      summary: `${count(leftOut, "container is", "containers are")} beyond the limit, and not registered`,
-      fix: "move containers to other hosts",
-    });
+  const code = "registration-unusable";
+  const flaws: Problem[] = problems.slice(0, problemsInRowMax).map(containerProblem);
+  const further = problemCount - flaws.length;
+  if (further > 0) flaws.push({ code, facts: { kind: "further", further } });
+  if (status.unrouted) flaws.push(status.unrouted);
+  if (leftOut > 0) flaws.push({ code, facts: { kind: "limit", leftOut } });
   const variables =
     status.withPublicVariables.length > 0
       ? `; every node can read the SERVICE_ variables of ${someOf(status.withPublicVariables)} as metadata, which the label heddle.service=NAME prevents`

@@ -5,12 +5,14 @@
  */
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import type { NameHolder } from "../../dns/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
 import { composeLabels } from "../../registry/index.ts";
 import { isMadeName } from "./driver/network-options.ts";
 import { hasOwnDns } from "./engine-dns/other-resolvers.ts";
+import { acceptLabel, type DifferenceKind, differenceWords } from "./problems-differences.ts";
 import { type Attachment, type ContainerFacts, isIpv6Only, swarmServiceLabel } from "./registrar/facts.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
@@ -48,10 +50,8 @@ export interface Surroundings {
 type Containers = readonly ContainerFacts[];
 
 interface Difference {
-  readonly id: string;
-  readonly what: string;
+  readonly kind: DifferenceKind;
   readonly containers: Containers;
-  readonly cure: string;
   readonly isProblem?: boolean;
   readonly show?: (container: ContainerFacts) => string;
 }
@@ -61,15 +61,6 @@ const sourceOptions = /^host_ipv[46]$/;
 /** The driver follows or refuses these (features/docker/driver/bridge-options.ts), or they only repeat Docker's flags. */
 const handledOptions =
   /^(driver\.mtu|enable_ipv[46]|bridge\.(host_binding_ipv4|enable_ip_masquerade|enable_icc|inhibit_ipv4|gateway_mode_ipv[46]|trusted_host_interfaces))$/;
-
-const acceptLabel = "heddle.accept";
-
-/** The agent replaces a Docker network only while it is empty, and Swarm replaces a removed task at once. */
-function addIpv6(containers: Containers): string {
-  const hasTasks = containers.some(({ labels }) => labels[swarmServiceLabel] !== undefined);
-  const drain = hasTasks ? " (drain this node for Swarm's tasks)" : "";
-  return `run \`heddle network update NAME --ipv6\`, remove the network's containers${drain}, run \`heddle wait\`, and create them again; recreate a network that you made by hand with that subnet`;
-}
 
 /** In the order of the status. */
 const rules: readonly ((containers: Containers, surroundings: Surroundings) => Difference)[] = [
@@ -95,25 +86,30 @@ const rules: readonly ((containers: Containers, surroundings: Surroundings) => D
 export function differenceRows(containers: Containers, surroundings: Surroundings): ComponentStatus[] {
   const found = rules.flatMap((rule) => {
     const difference = rule(containers, surroundings);
-    const { id, what, cure, isProblem = false, show = ({ name }) => name } = difference;
+    const { kind, isProblem = false, show = ({ name }) => name } = difference;
+    const id = kind === "foreign-network" ? "unnamed-network" : kind;
     const names = difference.containers
       .filter((each) => !accepts(each, id))
       .map(show)
       .toSorted();
-    return names.length > 0 ? [{ id, what, names, cure, isProblem }] : [];
+    const hasTasks = difference.containers.some(({ labels }) => labels[swarmServiceLabel] !== undefined);
+    const facts = { kind, id, names, hasTasks, dockerVersion: surroundings.engine.dockerVersion };
+    return names.length > 0 ? [{ facts, isProblem, ...differenceWords(facts) }] : [];
   });
   if (found.length === 0) return [];
   const problems = found
     .filter(({ isProblem }) => isProblem)
-    .map(({ id, what, names, cure }) => ({
-      code: "docker-difference" as const,
-      summary: `${what}: ${someOf(names)}`,
-      fix: `${cure}, or accept this with the label \`${acceptLabel}=${id}\``,
-    }));
+    .map(({ facts }): Problem => ({ code: "docker-difference", facts }));
   const remarks = found
     .filter(({ isProblem }) => !isProblem)
-    .map(({ what, names, cure }) => `${what}: ${someOf(names)}; ${cure}`);
-  const differences = found.map(({ names, ...each }) => ({ ...each, containers: someOf(names, 100) }));
+    .map(({ what, facts, cure }) => `${what}: ${someOf(facts.names)}; ${cure}`);
+  const differences = found.map(({ facts: { id, names }, what, cure, isProblem }) => ({
+    id,
+    what,
+    cure,
+    isProblem,
+    containers: someOf(names, 100),
+  }));
   const row = statusRow("docker differences", problems, { details: { differences } });
   return [{ ...row, summary: [row.summary, ...remarks].filter(Boolean).join(". Also, ") }];
 }
@@ -128,16 +124,16 @@ function spreadAmong(containers: Containers, { spansHosts }: Surroundings): Cont
 
 function foreignNetwork(containers: Containers, surroundings: Surroundings): Difference {
   return {
+    kind: "foreign-network",
     ...chosenBySubnet(containers, surroundings, seemsForeign),
-    what: "containers may be in another project's network, which Compose chose by the subnet alone",
     isProblem: true,
   };
 }
 
 function unnamedNetwork(containers: Containers, surroundings: Surroundings): Difference {
   return {
+    kind: "unnamed-network",
     ...chosenBySubnet(containers, surroundings, (each) => !seemsForeign(each)),
-    what: "Compose chose the network of containers by the subnet alone",
   };
 }
 
@@ -145,16 +141,14 @@ function chosenBySubnet(
   containers: Containers,
   { isUnnamed }: Surroundings,
   counts: (attachment: Attachment) => boolean,
-): Omit<Difference, "what"> {
+): Omit<Difference, "kind"> {
   const joined = ({ attachments }: ContainerFacts) =>
     attachments
       .filter((each) => isUnnamed(each.dockerNetwork ?? "") && counts(each))
       .map((each) => each.network);
   return {
-    id: "unnamed-network",
     containers: containers.filter((each) => joined(each).length > 0),
     show: (each) => `${each.name} in ${joined(each).join(" and ")}`,
-    cure: "add `driver_opts: { heddle.network: NAME }` to the file's network, use that network's subnet, and run `docker compose down` and `up`",
   };
 }
 
@@ -166,12 +160,10 @@ function seemsForeign({ network, dockerNetwork = "" }: Attachment): boolean {
 
 function mappedHostname(containers: Containers, { engine }: Surroundings): Difference {
   return {
-    id: "mapped-hostname",
-    what: `Docker ${engine.dockerVersion} gives a container's own host name an address that begins with ::ffff:`,
+    kind: "mapped-hostname",
     containers: mapsHostnames.test(engine.dockerVersion)
       ? containers.filter(({ attachments }) => attachments.length > 0)
       : [],
-    cure: "upgrade Docker to 29.1 or later",
   };
 }
 
@@ -183,10 +175,8 @@ function localReplicas(containers: Containers, surroundings: Surroundings): Diff
     return service && attachments.some(({ network }) => elsewhere(service, network, project).length > 0);
   };
   return {
-    id: "local-replicas",
-    what: "Docker answers the name of a service with only this host's containers",
+    kind: "local-replicas",
     containers: spreadAmong(containers, surroundings).filter(hasReplicaElsewhere),
-    cure: "look up PROJECT-SERVICE to get all",
   };
 }
 
@@ -217,11 +207,9 @@ function otherProject(containers: Containers, surroundings: Surroundings): Diffe
     for (const client of clients) found.set(client, names);
   }
   return {
-    id: "other-project",
-    what: "containers get another project's container of this host for a name that their own project has on another host",
+    kind: "other-project",
     containers: containers.filter((each) => found.get(each)?.length),
     show: (each) => `${each.name} (${someOf(found.get(each) ?? [])})`,
-    cure: "rename one of the two services, or take the other project's container out of the shared network",
     isProblem: true,
   };
 }
@@ -244,11 +232,9 @@ function namesKnownTo(client: ContainerFacts, other: ContainerFacts): readonly s
 function publicName(containers: Containers, { hiddenAt }: Surroundings): Difference {
   const hiddenFrom = (each: ContainerFacts) => addressesOf(each).flatMap((ip) => hiddenAt(ip) ?? []);
   return {
-    id: "public-name",
-    what: "containers get other containers for a name that also exists in a public domain",
+    kind: "public-name",
     containers: containers.filter((each) => hiddenFrom(each).length > 0),
     show: (each) => `${each.name} (${someOf(hiddenFrom(each))})`,
-    cure: "if they mean the public name, rename the service or give its address in `extra_hosts`",
   };
 }
 
@@ -256,10 +242,8 @@ function ipv6Only(containers: Containers, surroundings: Surroundings): Differenc
   const spread = spreadAmong(containers, surroundings);
   const asksHeddle = (each: ContainerFacts) => (each.dns ? !hasOwnDns(each) : surroundings.isEngineDns());
   return {
-    id: "ipv6-only",
-    what: "containers without IPv4 cannot reach Heddle's name server, and miss the names of other hosts",
+    kind: "ipv6-only",
     containers: containers.filter((each) => isIpv6Only(each) && (spread.includes(each) || asksHeddle(each))),
-    cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
     isProblem: true,
   };
 }
@@ -267,55 +251,45 @@ function ipv6Only(containers: Containers, surroundings: Surroundings): Differenc
 function internalNames(containers: Containers, surroundings: Surroundings): Difference {
   const { dockerVersion } = surroundings.engine;
   return {
-    id: "internal-names",
-    what: `containers that have only internal networks miss the names of other hosts on Docker ${dockerVersion}`,
+    kind: "internal-names",
     containers: withholdsInternalQueries.test(dockerVersion)
       ? spreadAmong(containers, surroundings).filter((each) => !each.hasGateway && !isIpv6Only(each))
       : [],
-    cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal, which lets them reach the outside",
     isProblem: true,
   };
 }
 
 function interfaceName(containers: Containers, { interfacesOf }: Surroundings): Difference {
   return {
-    id: "interface-name",
-    what: "containers lack the interface name that they ask for",
+    kind: "interface-name",
     containers: containers.filter((each) =>
       each.attachments.some(({ ifname }) => ifname && interfacesOf(each)?.includes(ifname) === false),
     ),
-    cure: "restart them on Docker 29.7.2 or later",
   };
 }
 
 function ownDns(containers: Containers, surroundings: Surroundings): Difference {
   return {
-    id: "own-dns",
-    what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
+    kind: "own-dns",
     containers: spreadAmong(containers, surroundings).filter(
       (each) => hasOwnDns(each) && !surroundings.isDiverted(each) && !isIpv6Only(each),
     ),
-    cure: "remove `dns`, and give those servers to the agent with `--upstream`",
     isProblem: true,
   };
 }
 
 function ndots(containers: Containers, surroundings: Surroundings): Difference {
   return {
-    id: "ndots",
-    what: "containers with `ndots` miss the short names of other hosts",
+    kind: "ndots",
     containers: spreadAmong(containers, surroundings).filter(({ hasNdots }) => hasNdots),
-    cure: "remove `ndots` from `dns_opt`",
     isProblem: true,
   };
 }
 
 function hostGateway(containers: Containers, surroundings: Surroundings): Difference {
   return {
-    id: "host-gateway",
-    what: "`host-gateway` leads only to the ports of this host",
+    kind: "host-gateway",
     containers: spreadAmong(containers, surroundings).filter(({ hasHostGateway }) => hasHostGateway),
-    cure: "call the services of other hosts by their names, and remove `host-gateway`",
     isProblem: true,
   };
 }
@@ -323,9 +297,7 @@ function hostGateway(containers: Containers, surroundings: Surroundings): Differ
 function outgoingAddress(containers: Containers, surroundings: Surroundings): Difference {
   return {
     ...withOptions(containers, surroundings, (key) => sourceOptions.test(key)),
-    id: "outgoing-address",
-    what: "containers connect to the outside from another address than their network's option names",
-    cure: "remove the option if the host's own address will do, give these containers a fixed address with `heddle route add`, or move them to one of Docker's bridges",
+    kind: "outgoing-address",
     isProblem: true,
   };
 }
@@ -333,9 +305,7 @@ function outgoingAddress(containers: Containers, surroundings: Surroundings): Di
 function ignoredOption(containers: Containers, surroundings: Surroundings): Difference {
   return {
     ...withOptions(containers, surroundings, (key) => !handledOptions.test(key) && !sourceOptions.test(key)),
-    id: "ignored-option",
-    what: "options of Docker's bridge driver have no effect on containers",
-    cure: "remove the option, and check the firewall rules and scripts that rely on it",
+    kind: "ignored-option",
   };
 }
 
@@ -359,11 +329,9 @@ function withOptions(
 function dockerPort(containers: Containers, surroundings: Surroundings): Difference {
   const portsOf = portFinder(surroundings);
   return {
-    id: "docker-port",
-    what: "`docker port` omits published ports",
+    kind: "docker-port",
     containers: containers.filter((each) => portsOf(each).length > 0),
     show: (each) => `${each.name} (${someOf(portTexts(portsOf(each), hasIpv6(each)), 10)})`,
-    cure: "look them up with `heddle status --json`",
   };
 }
 
@@ -371,24 +339,15 @@ function ipv6Clients(containers: Containers, surroundings: Surroundings): Differ
   const portsOf = portFinder(surroundings);
   const withoutIpv6 = containers.filter((each) => missesIpv6(each, portsOf(each)));
   return {
-    id: "ipv6-clients",
-    what: "the published ports of containers without IPv6 do not answer at the host's IPv6 addresses",
+    kind: "ipv6-clients",
     containers: withoutIpv6,
-    cure: `publish the port on \`0.0.0.0\` if IPv4 is enough, or ${addIpv6(withoutIpv6)}`,
     // Nearly every host has some IPv6 address, but clients come by a public one.
     isProblem: withoutIpv6.length > 0 && surroundings.hasPublicIpv6(),
   };
 }
 
 function ipv6Port(containers: Containers): Difference {
-  const refused = containers.filter(hasRefusedPort);
-  return {
-    id: "ipv6-port",
-    what: "containers without IPv6 name an IPv6 address for a port, which is closed, and will not start again",
-    containers: refused,
-    cure: `remove that port, or ${addIpv6(refused)}`,
-    isProblem: true,
-  };
+  return { kind: "ipv6-port", containers: containers.filter(hasRefusedPort), isProblem: true };
 }
 
 function portFinder({ published }: Surroundings): (container: ContainerFacts) => readonly PublishedPort[] {

@@ -2,8 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import { faultOfMessage } from "../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../base/problems/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { unfollowedOptions } from "./driver/bridge-options.ts";
 import type { FabricPlan } from "./driver/fabric-plan.ts";
@@ -58,49 +57,26 @@ function movedContainers({ endpoints, kept }: DriverFacts["journal"]): readonly 
 function optionProblems({ journal, fabricNetwork, isReadingOptions }: DriverFacts): readonly Problem[] {
   const code = "configuration-ignored";
   return journal.networks.list().flatMap(({ id, network, bridgeOptions }): Problem[] => {
-    const name = `the Docker network ${id.slice(0, 12)} in Heddle's network "${network}"`;
     if (bridgeOptions)
-      return unfollowedOptions(bridgeOptions, fabricNetwork(network) ?? {}).map(({ option, cure }) => ({
+      return unfollowedOptions(bridgeOptions, fabricNetwork(network) ?? {}).map((option) => ({
         code,
-        summary: `${name} has the option ${option}, which Heddle cannot follow`,
-        fix: `recreate that Docker network ${cure}`,
+        facts: { kind: "dockerOption", id, network, ...option },
       }));
     if (isReadingOptions || !journal.endpoints.list().some(({ networkId }) => networkId === id)) return [];
-    const summary = `${name} may be more open than its options ask, because the agent cannot read them from the engine`;
-    return [{ code, summary, fix: "start the agent once with `--docker SOCKET` while Docker runs" }];
+    return [{ code, facts: { kind: "dockerOptionsUnread", id, network } }];
   });
 }
 
 /** A socket of another agent is no problem: engines of this host use that one. */
 function socketProblem({ path, state }: DriverFacts["pluginSocket"]): Problem | undefined {
   if (state.kind !== "failed" || isSocket(path) || existsSync(specPath(specDir))) return undefined;
-  const summary = `Docker cannot find the plugin (${state.reason})`;
-  return { code: "docker-plugin-missing", summary, fix: "run `heddle docker install`" };
+  return { code: "docker-plugin-missing", facts: { reason: state.reason } };
 }
-
-/** Docker returns the driver's error within a text of its own, so the error's code chooses the fix. */
-const startFixes = Object.entries({
-  IPAM_POOL_EXHAUSTED: "stop containers, or add a pool with `heddle network update NAME --pool CIDR`",
-  DOCKER_POOL_NOT_FOUND: "recreate the Docker network",
-  DOCKER_NETWORK_NOT_FOUND: "recreate the Docker network",
-});
 
 function waitingProblem({ waiting, canAllocate }: DriverFacts): Problem | undefined {
   const [first] = waiting;
-  if (!first) return undefined;
-  const names = waiting.length === 1 ? first.name : `${first.name} and ${waiting.length - 1} more`;
-  const code = "docker-containers-waiting";
-  if (canAllocate) {
-    const message = `containers cannot start (${names}), the agent retries: ${first.error}`;
-    const [, fix] = startFixes.find(([errorCode]) => first.error.includes(`${errorCode}: `)) ?? [];
-    return problemOfFault(
-      code,
-      faultOfMessage({ message, fix }),
-      "see the other rows of `heddle status`, and the log",
-    );
-  }
-  const summary = `containers wait for an address (${names}); they start when the agent reaches a server`;
-  return { code, summary, fix: "see the row `server`" };
+  const kind = canAllocate ? "failed" : "unallocated";
+  return first && { code: "docker-containers-waiting", facts: { kind, ...first, more: waiting.length - 1 } };
 }
 
 function isSocket(path: string): boolean {

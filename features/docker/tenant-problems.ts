@@ -1,7 +1,7 @@
 /** The problems of Docker's containers, per tenant. The rules are those of the node's status, applied to one tenant's containers. */
 
 import type { ComponentStatus } from "../../api/index.ts";
-import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
+import { type OwnedProblem, shown, wordsOf } from "../../base/problems/index.ts";
 import type { Owners } from "../../daemon/agent/index.ts";
 import { tenantsOf } from "./registrar/container-tenant.ts";
 import { unroutedContainers } from "./registrar/docker-provider.ts";
@@ -32,10 +32,8 @@ export function containerProblems(
     }));
     const unrouted = unroutedContainers([...own, ...ofOperator], copiesTraefikLabels);
     // A team can change its labels, but not the agent's configuration.
-    const ask = unrouted?.fix.startsWith("add the label") ? "" : "ask the operator to ";
-    const ofTraefik: Problem[] = unrouted
-      ? [{ ...unrouted, code: "traefik-labels-unused", fix: ask + unrouted.fix }]
-      : [];
+    const ask = unrouted?.facts.kind === "portless" ? "" : "ask the operator to ";
+    const ofTraefik = unrouted ? [{ ...shown(unrouted), fix: ask + wordsOf(unrouted).fix }] : [];
     const ofRows = rowsOf(own).flatMap(({ problems = [] }) => problems);
     return [
       { problems: [...ofTraefik, ...ofRows.map((each) => ({ ...each, fix: each.fix + ofOperatorOnly }))] },

@@ -2,7 +2,7 @@
 
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { type Advice, describeProblem, type OwnedProblem, type Problem } from "../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
 import { count, someOf } from "../../base/text/index.ts";
 import { gateway4 } from "../../overlay/index.ts";
 import type { LossReason } from "./admitted-addresses.ts";
@@ -22,54 +22,18 @@ export interface EgressFacts {
 export type Mishap = LossReason | "kernel";
 
 const { admittedPerContainerMax, admittedPerNodeMax, limitShownMs } = egressNameLimits;
-const fewerNames = "use narrower wildcards, or allow the range with an ipBlock";
 
-interface MishapKind {
-  /** That of the metric. */
-  readonly label: string;
-  readonly isFault: boolean;
-  readonly words: (container: string, lookup: Lookup) => string;
-  readonly fix: string;
-}
-
-/** The operator did not cause an answer that points inside, so it is no fault of the node. */
-const mishaps: Readonly<Record<Mishap, MishapKind>> = {
-  container: {
-    label: "container-limit",
-    isFault: true,
-    words: (container, { name }) =>
-      `${container} has the maximum of ${admittedPerContainerMax} addresses and lost one of ${name}`,
-    fix: fewerNames,
-  },
-  node: {
-    label: "node-limit",
-    isFault: true,
-    words: (container, { name }) =>
-      `the node has the maximum of ${admittedPerNodeMax} addresses, and ${container} lost one of ${name}`,
-    fix: fewerNames,
-  },
-  kernel: {
-    label: "kernel",
-    isFault: true,
-    words: (container, { name }) =>
-      `${container} got an answer for ${name} before the kernel had its addresses`,
-    fix: "see the row policies",
-  },
-  inside: {
-    label: "inside",
-    isFault: false,
-    words: (container, { name, destination }) =>
-      `${name} gave ${container} the internal address ${destination}, which no name admits`,
-    fix: "allow it with a selector or an ipBlock",
-  },
+/** The labels of the metric. */
+const labels: Readonly<Record<Mishap, string>> = {
+  container: "container-limit",
+  node: "node-limit",
+  kernel: "kernel",
+  inside: "inside",
 };
 
 export class EgressReport {
   readonly #clock: Clock;
-  readonly #mishaps = new Map<
-    Mishap,
-    { readonly total: number; readonly atMs: number; readonly text: string }
-  >();
+  readonly #mishaps = new Map<Mishap, { total: number; atMs: number; container: string; lookup: Lookup }>();
   readonly #ofTenants = new Map<string, { readonly name: string; readonly atMs: number }>();
   readonly #queries = { refused: 0, audited: 0 };
   readonly #lastQuery: { refused?: string; audited?: string } = {};
@@ -95,38 +59,37 @@ export class EgressReport {
   }
 
   noteMishap(kind: Mishap, container: string, lookup: Lookup, tenant?: string): void {
-    if (tenant !== undefined && mishaps[kind].isFault)
+    if (tenant !== undefined && kind !== "inside")
       this.#ofTenants.set(tenant, {
         name: `${lookup.name} for ${container}`,
         atMs: this.#clock.monotonicMs(),
       });
     const total = (this.#mishaps.get(kind)?.total ?? 0) + 1;
-    this.#mishaps.set(kind, {
-      total,
-      atMs: this.#clock.monotonicMs(),
-      text: mishaps[kind].words(container, lookup),
-    });
+    this.#mishaps.set(kind, { total, atMs: this.#clock.monotonicMs(), container, lookup });
   }
 
   /** Empty while no container of the node has such a policy. */
   components({ containers, admitted, silent, fileProblem }: EgressFacts): readonly ComponentStatus[] {
     if (containers === 0) return [];
-    const recent = [...this.#mishaps]
-      .filter(([, { atMs }]) => this.#clock.monotonicMs() - atMs < limitShownMs)
-      .map(([kind, { text }]) => ({ summary: text, ...mishaps[kind] }));
-    const faults: Advice[] = recent.filter(({ isFault }) => isFault);
-    if (fileProblem !== undefined)
-      faults.push({
-        summary: `a restart would lose the addresses: ${fileProblem}`,
-        fix: "check the run directory",
-      });
-    const problems = faults.map(
-      ({ summary, fix }): Problem => ({ code: "egress-names-failing", summary, fix }),
-    );
+    const code = "egress-names-failing";
+    const problems: Problem[] = [];
+    const notes: string[] = [];
+    for (const [kind, { atMs, container, lookup }] of this.#mishaps) {
+      if (this.#clock.monotonicMs() - atMs >= limitShownMs) continue;
+      const { name, destination } = lookup;
+      const max = kind === "node" ? admittedPerNodeMax : admittedPerContainerMax;
+      // The operator did not cause an answer that points inside, so it is no fault of the node.
+      if (kind !== "inside") problems.push({ code, facts: { kind, container, name, max } });
+      else
+        notes.push(
+          `${name} gave ${container} the internal address ${destination}, which no name admits; allow it with a selector or an ipBlock`,
+        );
+    }
+    if (fileProblem !== undefined) problems.push({ code, facts: { kind: "file", error: fileProblem } });
     const { refused, audited } = this.#queries;
     const findings = [
       `${count(admitted, "address", "addresses")} admitted by name for ${count(containers, "container")}`,
-      ...recent.filter(({ isFault }) => !isFault).map(describeProblem),
+      ...notes,
       silent.length > 0 &&
         `no lookup yet by ${someOf(silent)}; these policies work only with ${gateway4} as the container's DNS server`,
       refused > 0 && `${count(refused, "query", "queries")} refused, last ${this.#lastQuery.refused}`,
@@ -151,7 +114,7 @@ export class EgressReport {
       counter(
         "heddle.egress_names.missed.addresses.total",
         "Addresses of allowed names that were displaced at a limit, late in the kernel, or internal",
-        Object.entries(mishaps).map(([kind, { label }]) => ({
+        Object.entries(labels).map(([kind, label]) => ({
           value: this.#mishaps.get(kind as Mishap)?.total ?? 0,
           labels: { reason: label },
         })),

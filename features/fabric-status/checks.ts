@@ -3,8 +3,8 @@
  * that it covers. The checks of a node that is down are outdated, and that node is the problem.
  */
 import { type FabricProblem, type FabricStatus, seesCheck } from "../../api/index.ts";
-import { count, shownName } from "../../base/text/index.ts";
-import { fabricStatusLimits, shortened } from "../../daemon/process/index.ts";
+import { count } from "../../base/text/index.ts";
+import { fabricProblem, fabricStatusLimits, shortened } from "../../daemon/process/index.ts";
 import {
   type CheckEntry,
   isMaintenanceCheck,
@@ -13,6 +13,7 @@ import {
   syncCheckId,
 } from "../../registry/index.ts";
 import type { Findings } from "./findings.ts";
+import { hiddenProblem } from "./findings.ts";
 
 export interface CheckFacts {
   readonly total: number;
@@ -60,7 +61,7 @@ export function examineChecks(facts: CheckFacts, rights: Rights): Findings<"chec
       .filter((check) => isMaintenanceCheck(check) && seesCheck(rights, check))
       .slice(0, listedMax)
       .map((check) => ({ ...placeOf(check), reason: shortened(check.notes || check.output) })),
-    problems: [...(hidden > 0 ? [hiddenProblem(hidden)] : []), ...seen.map(problemOf)],
+    problems: [...(hidden > 0 ? [hiddenProblem({ kind: "checks", hidden })] : []), ...seen.map(problemOf)],
     unobserved: hidden > 0 ? [{ subject: count(hidden, "failing check"), reason }] : [],
   };
 }
@@ -85,33 +86,13 @@ function failingCheck(check: CheckEntry): FailingCheck {
 }
 
 function problemOf({ node, id, service, status, output, sinceMs }: FailingCheck): FabricProblem {
-  const owner =
-    service === undefined ? `node ${shownName(node)}` : `service ${shownName(service)} on ${shownName(node)}`;
-  const effect = service === undefined ? "the node's services" : "this instance";
-  return {
+  return fabricProblem({
     code: "check-failing",
+    facts: { kind: "one", node, id, service, status, isSync: id === syncCheckId },
     kind: "check",
     subject: service ?? id,
     node,
-    summary:
-      status === "critical"
-        ? `check ${shownName(id)} of ${owner} is critical, so DNS leaves out ${effect}`
-        : `check ${shownName(id)} of ${owner} has a warning`,
-    fix:
-      id === syncCheckId
-        ? "wait for the node to send its registrations; if this lasts, run `heddle status` there"
-        : `repair the ${service === undefined ? "node" : "instance"} or its check, or begin maintenance; see \`heddle check ls\``,
     ...(sinceMs !== undefined && { sinceMs }),
     ...(output !== "" && { output }),
-  };
-}
-
-function hiddenProblem(hidden: number): FabricProblem {
-  return {
-    code: "hidden",
-    kind: "check",
-    subject: "hidden",
-    summary: `${count(hidden, "failing check is", "failing checks are")} hidden from this token`,
-    fix: "use a token that may read their services and nodes",
-  };
+  });
 }

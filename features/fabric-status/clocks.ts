@@ -5,8 +5,8 @@
  * the clock that was moved decides, and without that evidence the problem names both machines.
  */
 import type { FabricProblem } from "../../api/index.ts";
-import { clockFinding, clockRow, type NodeClock, observationLimits } from "../../daemon/process/index.ts";
-import { earliest, nodesNamed } from "./findings.ts";
+import { clockRow, fabricProblem, type NodeClock, observationLimits } from "../../daemon/process/index.ts";
+import { earliest } from "./findings.ts";
 
 export type ClockFacts = NodeClock & { readonly node: string };
 
@@ -18,11 +18,15 @@ export function clockProblems(all: readonly ClockFacts[]): FabricProblem[] {
     return alike(off).flatMap((group) =>
       group.slice(0, 1).map(({ node, aheadMs, moved }): FabricProblem => {
         const wrong = group.length === agreeing ? moved : group.length > agreeing ? "server" : "node";
-        const where = nodesNamed(group.map((each) => each.node));
-        const finding = clockFinding({ node: where, server: `server ${server}`, aheadMs, wrong });
-        return wrong === "server"
-          ? { ...finding, kind: "server", subject: server, ...earliest(group) }
-          : { ...finding, kind: "node", subject: clockRow, node, ...earliest(group) };
+        const others = { role: "node", names: group.map((each) => each.node) } as const;
+        return fabricProblem({
+          code: "clock-differs",
+          facts: { kind: "measured", others, server, aheadMs, wrong },
+          ...(wrong === "server"
+            ? { kind: "server", subject: server }
+            : { kind: "node", subject: clockRow, node }),
+          ...earliest(group),
+        });
       }),
     );
   });

@@ -1,6 +1,6 @@
 /** Finds pairs of running servers that do not reach each other. Each of the two reports the other's member as down. Pure. */
 import type { FabricProblem } from "../../api/index.ts";
-import type { FailingRow } from "../../daemon/process/index.ts";
+import { type FailingRow, fabricProblem } from "../../daemon/process/index.ts";
 import type { ExpectedServer } from "../../daemon/server/index.ts";
 import { etcdPorts } from "../../store/index.ts";
 import { earliest } from "./findings.ts";
@@ -31,14 +31,15 @@ export function cutLinks(servers: readonly ExpectedServer[]): CutLinks {
   );
   const names = new Set(cuts.flatMap(({ rows }) => rows.map(({ subject }) => subject)));
   return {
-    problems: cuts.map(({ one, other, rows }) => ({
-      code: "servers-apart",
-      kind: "server",
-      subject: `${one.name}, ${other.name}`,
-      summary: `servers ${one.name} and ${other.name} both run, but do not reach each other, so the loss of another server can stop all writes`,
-      fix: `repair the network between the two, or open TCP ports ${Object.values(etcdPorts).join(" and ")} in their firewalls`,
-      ...earliest(rows),
-    })),
+    problems: cuts.map(({ one, other, rows }) =>
+      fabricProblem({
+        code: "servers-apart",
+        facts: { one: one.name, other: other.name, ports: etcdPorts },
+        kind: "server",
+        subject: `${one.name}, ${other.name}`,
+        ...earliest(rows),
+      }),
+    ),
     explain: ({ code, subject }) => code === "etcd-member-down" && names.has(subject),
     separate: (...ends) =>
       cuts.some(({ rows }) => rows.every(({ subject }) => ends.some((end) => end.toLowerCase() === subject))),

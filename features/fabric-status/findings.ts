@@ -1,6 +1,7 @@
-/** The result of examining one aspect of the fabric, and the wording that the aspects share. */
+/** The result of examining one aspect of the fabric, and the functions that the aspects share. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { someOf } from "../../base/text/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
+import { fabricProblem } from "../../daemon/process/index.ts";
 
 /** The aspect's fields of the status, with its problems and the facts that it lacks. */
 export type Findings<Field extends keyof FabricStatus> = Pick<FabricStatus, Field> & {
@@ -8,9 +9,17 @@ export type Findings<Field extends keyof FabricStatus> = Pick<FabricStatus, Fiel
   readonly unobserved?: FabricStatus["unobserved"];
 };
 
-/** Returns `node a`, or `nodes a, b, c and 12 more`. */
-export function nodesNamed(names: readonly string[]): string {
-  return `${names.length === 1 ? "node" : "nodes"} ${someOf(names)}`;
+const hiddenSubjects = {
+  checks: "hidden",
+  names: "hidden",
+  routers: "hidden routers",
+  split: "hidden split services",
+};
+
+/** Stands for the problems that the caller's token may not read. */
+export function hiddenProblem(facts: Problem<"hidden">["facts"]): FabricProblem {
+  const kind = facts.kind === "checks" ? "check" : "names";
+  return fabricProblem({ code: "hidden", facts, kind, subject: hiddenSubjects[facts.kind] });
 }
 
 /** Returns the optional field `sinceMs`, with the earliest time of the items. */

@@ -1,11 +1,16 @@
 /** Examines the nodes: those that are down or have not reported, and the rows that the others report. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { count, shellWord } from "../../base/text/index.ts";
-import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
-import { rowProblem } from "../../daemon/process/status/row-problem.ts";
+import { nodesNamed, type Problem } from "../../base/problems/index.ts";
+import { count } from "../../base/text/index.ts";
+import {
+  fabricProblem,
+  fabricStatusLimits,
+  type NodeStatus,
+  rowProblem,
+} from "../../daemon/process/index.ts";
 import { olderStoreProblem, type RunningRecovery } from "../../ipam/index.ts";
 import type { Causes } from "./causes.ts";
-import { earliest, type Findings, nodesNamed } from "./findings.ts";
+import { earliest, type Findings } from "./findings.ts";
 
 export interface NodeFacts {
   readonly name: string;
@@ -46,8 +51,10 @@ export function examineNodes(
       };
     }),
     problems: [
-      ...down.filter(({ name }) => !causes.explain("node-down", name)).map(downProblem),
-      ...overdue.map(overdueProblem),
+      ...down
+        .filter(({ name }) => !causes.explain("node-down", name))
+        .map((node) => absence("node-down", node)),
+      ...overdue.map((node) => absence("node-silent", node)),
       ...rowProblems(nodes, causes),
     ],
     unobserved: unobserved(unreported),
@@ -60,18 +67,13 @@ export function examineWaitingNodes(
   recovery: RunningRecovery,
 ): Findings<"nodes"> {
   const reason = "they cannot join before the recovery is finished";
+  const problem: Problem = olderStoreProblem(recovery) ?? {
+    code: "recovery-running",
+    facts: { kind: "fabric" },
+  };
   return {
     nodes: nodes.map(({ name, address, version }) => ({ name, address, version, state: "unobserved" })),
-    problems: [
-      {
-        code: "recovery-running",
-        kind: "store",
-        subject: "recovery",
-        summary: "a recovery of the address plan is in progress, so nodes cannot join or get new addresses",
-        fix: "run `heddle recover status` on a server's host for the next step",
-        ...olderStoreProblem(recovery),
-      },
-    ],
+    problems: [fabricProblem({ ...problem, kind: "store", subject: "recovery" })],
     unobserved: nodes.length > 0 ? [{ subject: count(nodes.length, "node"), reason }] : [],
   };
 }
@@ -85,30 +87,9 @@ function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][num
   return status.rows.length > 0 || status.paths?.failing.length ? "degraded" : "ok";
 }
 
-function downProblem(node: NodeFacts): FabricProblem {
-  const { name, address } = node;
-  return {
-    code: "node-down",
-    kind: "node",
-    subject: name,
-    node: name,
-    summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
-    fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${shellWord(name)}\``,
-    ...(node.isRevoked && {
-      summary: `node ${name} (${address}) is revoked, and is still in the catalog`,
-      fix: `run \`heddle node forget ${shellWord(name)}\`, or admit it again with a token from \`heddle token create --node ${shellWord(name)}\``,
-    }),
-    ...earliest([node]),
-  };
-}
-
-function overdueProblem(node: NodeFacts): FabricProblem {
-  return {
-    ...downProblem(node),
-    code: "node-silent",
-    summary: `node ${node.name} (${node.address}) is connected, but has not reported yet; its agent may still be starting`,
-    fix: "if this lasts, run `heddle status` there and read the agent's log",
-  };
+function absence(code: "node-down" | "node-silent", node: NodeFacts): FabricProblem {
+  const { name } = node;
+  return fabricProblem({ code, facts: node, kind: "node", subject: name, node: name, ...earliest([node]) });
 }
 
 /** A row that reads the same on several nodes is one problem. */

@@ -1,6 +1,6 @@
 /** Each fault becomes one problem with its cause, and a healthy fabric has none. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { statusRow } from "../../api/index.ts";
+import { shownRow } from "../../api/index.ts";
 import { parseCidr } from "../../base/addr/index.ts";
 import { fabricStatusLimits, reportLimits } from "../../daemon/process/limits.ts";
 import { Recovery } from "../../ipam/index.ts";
@@ -44,7 +44,7 @@ test("a store that cannot be read is a problem, and a read outdates the advice o
   onTestFinished(() => fabric.close());
   expect(await fabric.read()).toMatchObject({ state: "degraded", problems: [{ code: "store-unread" }] });
   fabric.serverRows.push(
-    statusRow("etcd", [{ code: "etcd-no-quorum", summary: "none", fix: "recover" }], { ok: "" }),
+    shownRow("etcd", [{ code: "etcd-no-quorum", summary: "none", fix: "recover" }], { ok: "" }),
   );
   for (const _ of [1, 2, 3]) await fabric.clock.advance(reportLimits.reportEveryMs);
   expect((await fabric.read()).problems).toMatchObject([{ code: "etcd-no-quorum" }]);

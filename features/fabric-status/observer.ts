@@ -19,18 +19,19 @@ import { addressesOfServer, type Federation, keyOfServer } from "../../control/i
 import {
   clockRow,
   type FailingRow,
+  fabricProblem,
   fabricStatusLimits,
   failingRows,
   lostNamesShape,
   lostNamesShare,
   nodeClockShape,
+  rowProblem,
   serverClockRow,
   standbyShape,
   standbyShare,
   unreachedShape,
   unreachedShare,
 } from "../../daemon/process/index.ts";
-import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import { withProblems } from "../../daemon/process/status/verdict.ts";
 import {
   type BackupRecord,
@@ -312,13 +313,7 @@ const ofLostStore: readonly string[] = ["etcd-no-quorum", "store-lost"];
 const recentWriteMs = 3000;
 
 function unread({ observedBy, store }: FabricStatus): FabricProblem {
-  return {
-    code: "store-unread",
-    kind: "store",
-    subject: store.engine,
-    summary: `server ${observedBy} could not read its store in time, so it may not know of other problems`,
-    fix: "run this command again; if the problem stays, check the disks and the load of the servers, and the network between them",
-  };
+  return fabricProblem({ code: "store-unread", facts: { observedBy }, kind: "store", subject: store.engine });
 }
 
 const tooSlow = "they could not be read from the store in time; this is their last known state";

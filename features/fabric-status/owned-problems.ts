@@ -4,9 +4,8 @@
  *
  * Cost: one pass over the services, the failing checks and the nodes for all tenants together.
  */
-import type { OwnedProblem } from "../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
 import type { TenantScope } from "../../base/tenancy/index.ts";
-import { shownName } from "../../base/text/index.ts";
 import { lostNamesShape, lostNamesShare } from "../../daemon/process/index.ts";
 import {
   allRights,
@@ -58,12 +57,13 @@ export async function ownedProblems(
         ...each,
         mentions: [{ service: each.subject }],
       })),
-      ...routerConflicts(catalog).map(({ subject, setting, instances }) => ({
-        code: "router-conflict" as const,
-        summary: `Traefik drops ${subject}, because its ${setting} differs between containers`,
-        fix: "give the containers the same labels, or use different names in them",
-        mentions: instances.map(({ service }) => ({ service: service.name })),
-      })),
+      ...routerConflicts(catalog).map(
+        ({ subject, setting, instances }): Problem => ({
+          code: "router-conflict",
+          facts: { kind: "own", subject, setting },
+          mentions: instances.map(({ service }) => ({ service: service.name })),
+        }),
+      ),
     ];
     return found.map((problem) => ({ ...problem, tenant }));
   });
@@ -78,15 +78,9 @@ function checkProblems(checks: readonly CheckEntry[]): OwnedProblem[] {
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([, alike]) => {
       const { serviceName: service, node, status } = alike[0] as CheckEntry;
-      const owner = service === "" ? `node ${shownName(node)}` : `service ${shownName(service)}`;
-      const effect = service === "" ? "the services there" : "those instances";
       return {
         code: "check-failing",
-        summary:
-          status === "critical"
-            ? `checks of ${owner} are critical, so DNS leaves out ${effect}`
-            : `checks of ${owner} have a warning`,
-        fix: `\`heddle check ls\` shows why${service === "" ? "; ask the operator unless the node is the tenant's" : ""}`,
+        facts: { kind: "own", service, node, status },
         mentions: [...(service === "" ? [] : [{ service }]), ...alike.map(({ node }) => ({ node }))],
       };
     });

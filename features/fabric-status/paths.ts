@@ -6,9 +6,8 @@
  * node is down or has found that its own host disturbs the containers' packets.
  */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import type { ProblemCode } from "../../base/problems/index.ts";
-import { compareText, count, someOf } from "../../base/text/index.ts";
-import { fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
+import { compareText, count } from "../../base/text/index.ts";
+import { fabricProblem, fabricStatusLimits, type NodeStatus } from "../../daemon/process/index.ts";
 import type { Causes } from "./causes.ts";
 import { earliest, type Findings } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
@@ -112,7 +111,7 @@ export function isSilentBetween({ failing }: FabricStatus["paths"], one: string,
   );
 }
 
-function codeOf({ cause }: Witness): ProblemCode {
+function codeOf({ cause }: Witness) {
   return cause === "silent" ? "path-silent" : "path-mtu";
 }
 
@@ -136,20 +135,14 @@ function mergedProblems(witnesses: readonly Witness[]): FabricProblem[] {
 function problemOf(node: string, witnesses: readonly [Witness, ...Witness[]]): FabricProblem {
   const first = witnesses.find(({ isCauseLocal }) => isCauseLocal) ?? witnesses[0];
   const others = [...new Set(witnesses.map(({ from, node: to }) => (from === node ? to : from)))].sort();
-  const ends =
-    others.length === 1
-      ? `${node} and ${others[0]}`
-      : `${node} and ${count(others.length, "node")} (${someOf(others)})`;
-  const isSilent = first.cause === "silent";
-  return {
+  return fabricProblem({
     code: codeOf(first),
-    kind: isSilent ? "path" : "mtu",
-    subject: others.length === 1 ? ends : node,
+    facts: { kind: "fabric", node, others, first },
+    kind: first.cause === "silent" ? "path" : "mtu",
+    subject: others.length === 1 ? `${node} and ${others[0]}` : node,
     node: first.isCauseLocal ? first.from : node,
-    summary: `${isSilent ? "packets" : "large packets"} are lost between ${ends}; seen from ${first.from}: ${first.summary}`,
-    fix: first.fix.replaceAll("this node", first.from),
     ...earliest(witnesses),
-  };
+  });
 }
 
 export function examineBgp(nodes: readonly NodeFacts[]): Findings<"bgp"> {
@@ -161,17 +154,14 @@ export function examineBgp(nodes: readonly NodeFacts[]): Findings<"bgp"> {
     nodes.reduce((sum, { status }) => sum + (status?.bgp?.[field] ?? 0), 0);
   const byPeer = Map.groupBy(failing, ({ peer, address }) => `${peer} (${address})`);
   const widestFirst = [...byPeer].sort(([, a], [, b]) => b.length - a.length);
-  const problems = widestFirst.flatMap(([peer, sessions]) =>
-    sessions.slice(0, 1).map(
-      (first): FabricProblem => ({
+  const problems = widestFirst.flatMap(([, sessions]) =>
+    sessions.slice(0, 1).map((first) =>
+      fabricProblem({
         code: "bgp-session-down",
+        facts: { kind: "fabric", first, nodes: sessions.map(({ node }) => node) },
         kind: "bgp",
         subject: first.peer,
         node: first.node,
-        summary: `BGP peer ${peer} has no session with ${someOf(sessions.map(({ node }) => node))}: ${first.state}`,
-        fix:
-          first.fix ??
-          `check the peer's configuration and TCP port 179; \`heddle bgp status\` on ${first.node} has the details`,
         ...earliest(sessions),
       }),
     ),

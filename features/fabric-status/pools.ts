@@ -3,8 +3,8 @@
  * needs a block and other nodes hold them all. One full pool beside another with room is none.
  */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { formatNumber, shellWord } from "../../base/text/index.ts";
-import { earliest, type Findings, nodesNamed } from "./findings.ts";
+import { fabricProblem } from "../../daemon/process/index.ts";
+import { earliest, type Findings } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
 export type PoolFacts = Omit<FabricStatus["pools"][number], "state"> & { readonly quarantined: string };
@@ -36,26 +36,17 @@ function fullProblem(
   pools: readonly PoolFacts[],
   short: readonly { readonly node: string; readonly sinceMs?: number }[],
 ): FabricProblem {
-  const network = pools[0]?.network ?? "";
+  const cidrs = pools.map(({ pool }) => pool);
   const sum = (field: "used" | "quarantined" | "size") =>
     pools.reduce((total, pool) => total + BigInt(pool[field]), 0n);
-  const cidrs = pools.map(({ pool }) => pool).join(", ");
-  const full =
-    pools.length === 1
-      ? `pool ${cidrs} of network ${network} is`
-      : `pools ${cidrs} of network ${network} are`;
-  const held = sum("quarantined") > 0n ? `, ${formatNumber(sum("quarantined"))} in quarantine` : "";
-  const use = `${formatNumber(sum("used"))} of ${formatNumber(sum("size"))} addresses are in use${held}`;
   const nodes = short.map(({ node }) => node);
-  const effect = nodes.length > 0 ? `, and no block is left for ${nodesNamed(nodes)}` : "";
-  const other = held === "" ? "stop containers" : "wait until the quarantine ends";
-  return {
+  const use = { used: sum("used"), size: sum("size"), quarantined: sum("quarantined") };
+  return fabricProblem({
     code: "pool-full",
+    facts: { kind: "fabric", network: pools[0]?.network ?? "", cidrs, nodes, ...use },
     kind: "pool",
-    subject: cidrs,
+    subject: cidrs.join(", "),
     ...(nodes[0] !== undefined && { node: nodes[0] }),
-    summary: `${full} full: ${use}${effect}`,
-    fix: `add a pool with \`heddle network update ${shellWord(network)} --pool CIDR\`, or ${other}`,
     ...earliest(short),
-  };
+  });
 }

@@ -1,6 +1,8 @@
 /** Examines the definitions that Traefik drops, for one caller. Pure. */
 import type { FabricProblem } from "../../api/index.ts";
+import { fabricProblem } from "../../daemon/process/index.ts";
 import type { Rights, RouterConflict } from "../../registry/index.ts";
+import { hiddenProblem } from "./findings.ts";
 
 export function routerProblems(
   all: readonly RouterConflict[],
@@ -9,24 +11,11 @@ export function routerProblems(
   const seen = all.filter(({ instances }) =>
     instances.every(({ service }) => rights.allows("service", service.name, "read")),
   );
-  return [...seen.map(problemOf), ...(seen.length < all.length ? [hidden] : [])];
+  return [...seen.map(problemOf), ...(seen.length < all.length ? [hiddenProblem({ kind: "routers" })] : [])];
 }
 
 function problemOf({ subject, setting, instances }: RouterConflict): FabricProblem {
-  const places = instances.map(({ service, node }) => `${service.name} on ${node.name}`);
-  return {
-    code: "router-conflict",
-    kind: "names",
-    subject,
-    summary: `Traefik drops ${subject}, because its ${setting} differs between ${places.join(" and ")}`,
-    fix: "give the containers the same labels on all hosts, or use different names in the labels of different applications",
-  };
+  const places = instances.map(({ service, node }) => ({ service: service.name, node: node.name }));
+  const facts = { kind: "all", subject, setting, places } as const;
+  return fabricProblem({ code: "router-conflict", facts, kind: "names", subject });
 }
-
-const hidden: FabricProblem = {
-  code: "hidden",
-  kind: "names",
-  subject: "hidden routers",
-  summary: "Traefik drops a definition of a service that is hidden from this token",
-  fix: "use a token that may read all services",
-};

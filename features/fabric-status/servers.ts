@@ -1,14 +1,14 @@
 /** Examines the store and the servers. Pure. */
 import type { FabricProblem, FabricStatus } from "../../api/index.ts";
-import { count, shellWord, someOf } from "../../base/text/index.ts";
+import { nodesNamed } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import { splitHostPort } from "../../control/index.ts";
-import { rowProblem } from "../../daemon/process/status/row-problem.ts";
+import { fabricProblem, rowProblem } from "../../daemon/process/index.ts";
 import {
   type ExpectedServer,
   isLost,
   isPair,
   labelOf,
-  type WatchedMember,
   type WatchedStore,
 } from "../../daemon/server/index.ts";
 import type { Causes } from "./causes.ts";
@@ -57,22 +57,14 @@ export function examineServers(
   };
 }
 
-const replacementPage = "docs/operations/own-etcd.md";
 const lastKnown = "the server has lost its store, and shows their last known state";
 
 /** For some seconds after a forced recovery, the lost majority still counts as present, and no row has named its loss. */
 function justForced({ servers, store: { members } }: ServerFacts): FabricProblem[] {
   const working = members.filter((member) => !isLost(member)).length;
   if (working === 0 || servers.length <= 2 * working) return [];
-  return [
-    {
-      code: "servers-too-few",
-      kind: "server",
-      subject: "server count",
-      summary: `only ${working} of the fabric's ${servers.length} servers can be seen in etcd`,
-      fix: "if the others are lost, add servers with `heddle token create --role server`",
-    },
-  ];
+  const facts = { kind: "forced", working, servers: servers.length } as const;
+  return [fabricProblem({ code: "servers-too-few", facts, kind: "server", subject: "server count" })];
 }
 
 function lostStore(
@@ -84,61 +76,33 @@ function lostStore(
   const leaderless = having("leaderless");
   const silent = having("silent");
   const common = { kind: "store", subject: engine, sinceMs: storeContactAtMs } as const;
-  const effect = "nothing can be registered or changed through it";
-  if (leaderless.length > 0 && having("answering").length === 0) {
-    const others = silent.length > 0 ? `, and no response comes from ${someOf(silent)}` : "";
-    return {
-      code: "store-no-quorum",
-      ...common,
-      summary: `${engine} has lost its quorum: there is no leader at ${someOf(leaderless)}${others}; ${effect}`,
-      fix: `start the members or repair the network between them, until ${Math.floor(members.length / 2) + 1} of ${members.length} work; if they are lost for good, see docs/operations/recovery.md`,
-    };
-  }
-  const cause = silent.length > 0 ? `: no response comes from ${someOf(silent)}` : "";
-  return {
-    code: "store-lost",
-    ...common,
-    summary: `server ${self} has lost its store ${engine}${cause}; ${effect}`,
-    fix: "check the store and the network to it; `heddle status --fabric` at another server shows whether only this one is affected",
-  };
+  const facts = { kind: "fabric", engine, self, leaderless, silent, members: members.length } as const;
+  const lacksQuorum = leaderless.length > 0 && having("answering").length === 0;
+  return fabricProblem({ code: lacksQuorum ? "store-no-quorum" : "store-lost", facts, ...common });
 }
 
 function lostMembers({ engine, members }: WatchedStore, self: string): FabricProblem[] {
   const counted = members.filter(({ isRemoved }) => !isRemoved);
-  const working = `${counted.filter((member) => !isLost(member)).length} of ${count(counted.length, "member")} left`;
-  const describe = ({ address, state, isRemoved, removal }: WatchedMember) => {
-    if (isRemoved)
-      return {
-        summary: `--store of server ${self} names ${address}, which is not a member of ${engine} and does not respond`,
-        fix: `add a member at this address (${replacementPage}), or restart the servers with the current members in --store`,
-      };
-    if (state === "leaderless")
-      return {
-        summary: `${engine} member ${address} has no leader; ${working}`,
-        fix: "repair the network between it and the other members",
-      };
-    const replace = removal
-      ? `run \`${removal}\` on a server's host, and add a new member (${replacementPage})`
-      : `replace it in ${engine}, and restart the servers with the current members in --store`;
-    return {
-      summary: `${engine} member ${address} does not respond to server ${self}; ${working}`,
-      fix: `start it, or repair the network to it; if it is lost for good, ${replace}`,
-    };
+  const left = {
+    engine,
+    self,
+    working: counted.filter((member) => !isLost(member)).length,
+    members: counted.length,
   };
-  return members.filter(isLost).map((member) => ({
-    code: "store-member-lost",
-    kind: "store",
-    subject: member.address,
-    ...describe(member),
-    ...earliest([member]),
-  }));
+  return members.filter(isLost).map((member) =>
+    fabricProblem({
+      code: "store-member-lost",
+      facts: { ...member, ...left },
+      kind: "store",
+      subject: member.address,
+      ...earliest([member]),
+    }),
+  );
 }
 
 function pair({ engine, members }: WatchedStore): FabricProblem[] {
   if (!isPair(members)) return [];
-  const summary = `${engine} has only 2 members, so the loss of either one ends its quorum`;
-  const fix = `add a third member with \`etcdctl member add\` (${replacementPage})`;
-  return [{ code: "store-pair", kind: "store", subject: engine, summary, fix }];
+  return [fabricProblem({ code: "store-pair", facts: { engine }, kind: "store", subject: engine })];
 }
 
 function absence(
@@ -149,27 +113,14 @@ function absence(
   const { name, address, state } = server;
   const subject = labelOf(server, all);
   const isLeft = (other: ExpectedServer) => other.state === "present" && !isMachineDown(other, causes);
-  const left = `${all.filter(isLeft).length} of ${count(all.length, "server")} left`;
+  const facts = { name, address, label: subject, left: all.filter(isLeft).length, servers: all.length };
   const common = { kind: "server", subject, ...earliest([server]) } as const;
   if (isMachineDown(server, causes)) {
-    const what = hasAnsweringMember(server, store, causes)
-      ? `Heddle has stopped or hangs on machine ${name} at ${address}, whose etcd still answers`
-      : `machine ${name} at ${address} is down or cut off, with its ${store.isReplicated ? "server, its etcd" : "server"} and its node`;
-    return {
-      ...common,
-      code: "machine-down",
-      node: name,
-      summary: `${what}, so DNS leaves out its services; ${left}`,
-      fix: `start it, or run \`heddle status\` there; if it is lost for good, run \`heddle forget ${shellWord(name)}\``,
-    };
+    const etcd = { hasEtcd: store.isReplicated, isAnswering: hasAnsweringMember(server, store, causes) };
+    return fabricProblem({ ...common, code: "machine-down", facts: { ...facts, ...etcd }, node: name });
   }
   if (state !== "missing" || causes.explain("server-missing", name)) return undefined;
-  return {
-    ...common,
-    code: "server-missing",
-    summary: `server ${name} at ${address} has stopped, or cannot reach the store; ${left}`,
-    fix: `start it, or run \`heddle status\` on its host; if it is retired, run \`heddle server forget ${shellWord(subject)}\``,
-  };
+  return fabricProblem({ ...common, code: "server-missing", facts });
 }
 
 /** etcd outlives its server, so an answer shows that the machine and its network work. */
@@ -197,7 +148,7 @@ function rowProblems(servers: readonly ExpectedServer[], causes: Causes): Fabric
   );
   return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {
     const names = rows.map(({ server }) => labelOf(server, servers));
-    const where = `${names.length === 1 ? "server" : "servers"} ${someOf(names)}`;
+    const where = nodesNamed(names, "server");
     return rows.slice(0, 1).map((row) => rowProblem({ ...row, ...earliest(rows) }, where));
   });
 }

@@ -6,7 +6,7 @@ import type { AgentContext } from "../../daemon/agent/index.ts";
 import { type HostUses, readUnknownRules, systemHost } from "../../host/index.ts";
 import { formerSettings } from "./former-settings.ts";
 import { loadFastPath } from "./kernel/index.ts";
-import { kernelObstacle } from "./obstacles.ts";
+import { lacksTcx, oldKernel, tcxRefusal } from "./obstacles.ts";
 import {
   asideOf,
   fastPathComponent,
@@ -36,9 +36,8 @@ export async function startNodeFastPath(
     return await turnOn(context, underlay);
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    const obstacle = await kernelObstacle(context.kernel);
-    const row =
-      obstacle?.kind === "old kernel" ? idleComponent(obstacle.cause) : refusedComponent(error.message);
+    const isOld = lacksTcx(await tcxRefusal(context.kernel));
+    const row = isOld ? idleComponent(oldKernel) : refusedComponent(error.message);
     context.log[row.state === "ok" ? "info" : "warn"]({}, `fast path: ${row.summary}`);
     // The programs of an earlier agent would not follow this one's changes.
     await turnOff(context);

@@ -2,37 +2,30 @@
 import { isFabricError } from "../../base/errors/index.ts";
 import { type Kernel, openKernel, refusedErrno } from "../../kernel/index.ts";
 
-export interface FastPathObstacle {
-  readonly kind: "old kernel" | "forbidden";
-  /** A clause for a sentence. */
-  readonly cause: string;
+const loopbackIndex = 1;
+
+export const oldKernel = "this kernel lacks BPF with tcx, which came with Linux 6.6";
+
+export function lacksTcx(errno: string | undefined): boolean {
+  return errno === "EINVAL" || errno === "ENOSYS";
 }
 
-const loopbackIndex = 1;
-const oldKernel: FastPathObstacle = {
-  kind: "old kernel",
-  cause: "this kernel lacks BPF with tcx, which came with Linux 6.6",
-};
-
-/** Asks for the tcx programs of a link. A version would not tell, because distributions port features back or leave them out. */
-export async function kernelObstacle(
-  kernel: Pick<Kernel, "trafficControl">,
-): Promise<FastPathObstacle | undefined> {
+/** Returns the errno of a query for a link's tcx programs. A version would not tell, because distributions port features back or leave them out. */
+export async function tcxRefusal(kernel: Pick<Kernel, "trafficControl">): Promise<string | undefined> {
   try {
     const control = await kernel.trafficControl?.();
-    if (!control) return oldKernel;
+    if (!control) return "ENOSYS";
     control.attached(loopbackIndex, "ingress");
     return undefined;
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    const errno = refusedErrno(error);
-    if (errno === "EINVAL" || errno === "ENOSYS") return oldKernel;
-    return { kind: "forbidden", cause: `this host does not allow BPF (${errno ?? error.message})` };
+    return refusedErrno(error) ?? error.message;
   }
 }
 
-/** Needs root. */
-export function fastPathObstacle(): Promise<FastPathObstacle | undefined> {
+/** Returns a clause that says why the fast path cannot work here. Needs root. */
+export async function fastPathObstacle(): Promise<string | undefined> {
   const kernel = openKernel();
-  return kernelObstacle(kernel).finally(() => kernel.close());
+  const errno = await tcxRefusal(kernel).finally(() => kernel.close());
+  return lacksTcx(errno) ? oldKernel : errno && `this host does not allow BPF (${errno})`;
 }

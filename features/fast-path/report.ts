@@ -1,7 +1,6 @@
 /** The row `fast path` of `heddle status`, and its metrics. No state is `failed`, because the normal path remains. */
 import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "../../api/index.ts";
 import { faultOfMessage } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import type { HostUses } from "../../host/index.ts";
 import type { FastPathStatus, FastPathUnknown } from "./kernel/index.ts";
@@ -16,10 +15,8 @@ export function fastPathComponent(status: FastPathStatus): ComponentStatus {
   const details = { active: isActive, hits, misses, uplinks, containers, shaped, aside };
   const [problem] = problems;
   if (problem) {
-    const extent = isActive ? `incomplete at ${problem.what}` : "not active";
-    const { summary, fix } = faultOfMessage(problem);
-    const fault = { summary: `${extent}: ${summary}; retrying within a minute`, fix };
-    return statusRow(name, [problemOfFault(code, fault)], { details });
+    const facts = { kind: "kernel", isActive, what: problem.what, ...faultOfMessage(problem) } as const;
+    return statusRow(name, [{ code, facts }], { details });
   }
   const [first] = aside;
   const further =
@@ -61,17 +58,12 @@ export function idleComponent(cause: string): ComponentStatus {
   return { name, state: "ok", summary, details: { active: false } };
 }
 
-export function refusedComponent(cause: string): ComponentStatus {
-  const fix = "allow the system call bpf(2) for the agent, or start it with --no-fast-path";
-  const summary = `not active, so packets take the normal path: ${cause}`;
-  return statusRow(name, [{ code, summary, fix }], { details: { active: false } });
+export function refusedComponent(error: string): ComponentStatus {
+  return statusRow(name, [{ code, facts: { kind: "refused", error } }], { details: { active: false } });
 }
 
-export function leftoverComponent(cause: string): ComponentStatus {
-  const summary = `turned off, but not removed: ${cause}`;
-  return statusRow(name, [{ code, summary, fix: "restart the agent to try again" }], {
-    details: { active: false },
-  });
+export function leftoverComponent(error: string): ComponentStatus {
+  return statusRow(name, [{ code, facts: { kind: "leftover", error } }], { details: { active: false } });
 }
 
 /** `status` is undefined if the kernel has refused the programs. */

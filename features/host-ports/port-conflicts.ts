@@ -3,8 +3,7 @@
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { printable } from "../../base/files/index.ts";
-import type { OwnedProblem } from "../../base/problems/index.ts";
-import { someOf } from "../../base/text/index.ts";
+import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
 import type { Owners } from "../../daemon/agent/index.ts";
 import { gateway4, type PublishedPort } from "../../overlay/index.ts";
 import { collides, containerName, type Endpoint } from "../../plugins/index.ts";
@@ -76,11 +75,12 @@ export function tenantPortConflicts({ tenancy }: Owners, facts: PortFacts): Owne
 }
 
 export function portConflictRows(facts: PortFacts): ComponentStatus[] {
-  const problems = [...Map.groupBy(conflictsIn(facts), ({ owners }) => owners)].map(([owners, ports]) => ({
-    code: "port-published-twice" as const,
-    summary: `${owners} both have the host's port ${someOf([...new Set(ports.map(({ port }) => port))])}, and only one gets its connections`,
-    fix: "stop one of them, or give it another port",
-  }));
+  const problems = [...Map.groupBy(conflictsIn(facts), ({ owners }) => owners)].map(
+    ([owners, all]): Problem => {
+      const ports = [...new Set(all.map(({ port }) => port))];
+      return { code: "port-published-twice", facts: { kind: "rivals", owners, ports } };
+    },
+  );
   return problemRows("published ports", problems.slice(0, conflictsShownMax));
 }
 

@@ -1,8 +1,7 @@
 /** The code for Kubernetes clusters that agents and servers share: names, the client, and the row of the status. */
 import { createHash } from "node:crypto";
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
-import { describeFault, type Fault, faultOfMessage } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
+import { describeFault, type Fault, faultOfMessage, prefixed } from "../../base/errors/index.ts";
 import { formatNumber } from "../../base/text/index.ts";
 import type { ClusterOptions, ProcessContext } from "../../daemon/process/index.ts";
 import type { KubernetesClient } from "./client/client.ts";
@@ -48,8 +47,8 @@ export function clusterRow(
     ...otherProblems,
   ];
   const details = { cluster: client.name, watches, problems: problems.map(describeFault) };
-  if (problems[0] !== undefined)
-    return statusRow(name, [problemOfFault("kubernetes-failing", problems[0])], { details });
+  const facts = problems[0] && ({ kind: "failed", ...prefixed("", problems[0]) } as const);
+  if (facts) return statusRow(name, [{ code: "kubernetes-failing", facts }], { details });
   const row = (state: "ok" | "starting", summary: string) => ({ name, state, summary, details });
   const waiting = watches.filter(({ synced }) => !synced).map(({ resource }) => resource);
   if (waiting.length > 0) return row("starting", `listing ${waiting.join(", ")}`);

@@ -1,13 +1,22 @@
 /** The declarations of Kubernetes. */
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { byKind, type Counted, ofFault, type ProblemDeclarations } from "../../base/problems/index.ts";
+import { ago, count } from "../../base/text/index.ts";
+
+type Synced = Counted<"instances" | "services">;
 
 export const declared = {
   problems: {
     /** A watch of Kubernetes, or the work that follows from it, fails. */
-    "kubernetes-failing": {},
+    "kubernetes-failing": byKind({
+      failed: ofFault(),
+      stale: ({ ageMs, ...synced }: Synced & { ageMs: number | undefined }) => ({
+        summary: `${countedInstances(synced)}, last confirmed by Kubernetes ${ageMs === undefined ? "before the start" : ago(ageMs)}`,
+        fix: "see the row kubernetes",
+      }),
+    }),
     /** `--pod-pool` or `--pod-backend` cannot be applied. */
-    "pod-network-refused": {},
+    "pod-network-refused": ofFault(),
   } satisfies ProblemDeclarations,
   /** Requests to the API server of a Kubernetes cluster. */
   errors: {
@@ -45,3 +54,7 @@ export const declared = {
     KUBERNETES_UNAVAILABLE: {},
   } satisfies ErrorDeclarations,
 };
+
+export function countedInstances({ instances, services }: Synced): string {
+  return `${count(instances, "instance")} of ${count(services, "service")} in the catalog`;
+}

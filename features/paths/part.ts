@@ -137,8 +137,7 @@ function openSocket(kernel: Kernel): { socket?: SynSocket | undefined; problem?:
     return { socket: kernel.openSynSocket?.(answerLogGroup) };
   } catch (error) {
     if (!isFabricError(error)) throw error;
-    const summary = `paths are not probed: ${error.message}`;
-    const fix = `run \`modprobe nfnetlink_log\` or stop the program that uses nflog group ${answerLogGroup}, and restart the agent`;
-    return { problem: statusRow("paths", [{ code: "paths-unprobed", summary, fix }]) };
+    const facts = { error: error.message, group: answerLogGroup };
+    return { problem: statusRow("paths", [{ code: "paths-unprobed", facts }]) };
   }
 }

@@ -3,7 +3,7 @@ import { type ComponentStatus, counter, gauge, type Metric, statusRow } from "..
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
 import { nodeIsDown } from "./absent-nodes.ts";
-import { type FailingPath, failingPath, type PathObservation } from "./monitor/index.ts";
+import { type FailingPath, failingPath, type PathObservation, pathProblem } from "./monitor/index.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
 export const failingPathsMax = 100;
@@ -42,10 +42,8 @@ export function pathsComponent(
   { isHostAtFault, lacksServer }: Circumstances,
 ): ComponentStatus {
   const { working, failing, unprobed } = byState(observations);
-  const listed = failing
-    .toSorted((a, b) => a.fault.sinceMs - b.fault.sinceMs)
-    .slice(0, failingPathsMax)
-    .map(failingPath);
+  const oldestFirst = failing.toSorted((a, b) => a.fault.sinceMs - b.fault.sinceMs);
+  const listed = oldestFirst.slice(0, failingPathsMax).map(failingPath);
   const suppressed = unprobed.filter(({ reason }) => reason !== undefined);
   const toDown = suppressed.filter(({ reason }) => reason === nodeIsDown);
   const suspended = toDown
@@ -62,18 +60,14 @@ export function pathsComponent(
     ...(isHostAtFault && { isHostAtFault }),
     nodes: worstPerNode([...failing, ...suppressed, ...working, ...unprobed]),
   };
-  const [first] = listed;
+  const [first] = oldestFirst;
   if (!first)
     return statusRow("paths", [], {
       ok: [...workingText(working, isRelayed), ...unprobedText(unprobed)].join("; "),
       details,
     });
-  const { node: subject, cause, summary } = first;
-  const mayBeDown = lacksServer && cause === "silent";
-  const fix = mayBeDown ? `start ${subject} if it is down; if it runs, ${first.fix}` : first.fix;
-  const code = cause === "silent" ? "path-silent" : "path-mtu";
-  const row = statusRow("paths", [{ code, subject, summary, fix }], { details });
-  const others = nodesOf(failing).filter((node) => node !== subject);
+  const row = statusRow("paths", [pathProblem(first, lacksServer)], { details });
+  const others = nodesOf(failing).filter((node) => node !== first.path.remote.name);
   return others.length > 0 ? { ...row, summary: `${row.summary}; paths to ${someOf(others)} fail too` } : row;
 }
 

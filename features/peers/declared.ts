@@ -1,6 +1,8 @@
 /** The declarations of WireGuard peers. */
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+import type { Flags, Listed, Named, ProblemDeclarations } from "../../base/problems/index.ts";
+import { askOperator, byKind, ofFault } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 
 export const declared = {
   keys: { "a peer": ["peers/"] },
@@ -12,6 +14,16 @@ export const declared = {
     "peers-failing": {
       isForDoctor: true,
       forOwner: { summary: (names) => `peer ${names} cannot connect`, fix: askOperator },
+      words: byKind({
+        all: ofFault("no peer can connect: "),
+        some: ofFault(
+          ({ names }: Listed<"names">) => `${someOf(names.map((name) => `peer ${name}`))} cannot connect: `,
+        ),
+        closed: ({ nodes }: Listed<"nodes">) => ({
+          summary: `peers cannot reach the containers of ${someOf(nodes)}, whose agent has not published the node's own addresses`,
+          fix: "start that agent",
+        }),
+      }),
     },
     /** A gateway for peers is down, or has left the fabric. */
     "gateway-down": {
@@ -21,6 +33,16 @@ export const declared = {
           `the gateway of peer ${names} is down or gone, so the peer may have no connection`,
         fix: "remove the peer with `heddle peer rm` and add it with another gateway, or ask the operator",
       },
+      words: ({ node, hasLeft }: Named<"node"> & Flags<"hasLeft">) =>
+        hasLeft
+          ? {
+              summary: `gateway ${node} has left the fabric, so its peers have no connection`,
+              fix: "remove them with `heddle peer rm`, and add them again with another gateway",
+            }
+          : {
+              summary: `the agent of gateway ${node} is down, so its peers may have no connection`,
+              fix: "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again",
+            },
     },
   } satisfies ProblemDeclarations,
   /** WireGuard peers: machines without an agent. */

@@ -1,8 +1,15 @@
 /** The declarations of routes. */
 
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import { askOperator, type ProblemDeclarations } from "../../base/problems/index.ts";
+import type { Counted, Flags, Listed, Named, ProblemDeclarations } from "../../base/problems/index.ts";
+import { askOperator, byKind } from "../../base/problems/index.ts";
 import { fabricSettings } from "../../base/tenancy/index.ts";
+import { shellWord, someOf } from "../../base/text/index.ts";
+
+type Gateways = Named<"range"> & Listed<"failed">;
+
+const repair = ({ range, failed }: Gateways) =>
+  `see in \`heddle route show ${shellWord(range)}\` why ${failed.join(", ")} failed; repair that, or name other gateways with \`heddle route update ${shellWord(range)} --via NODE\``;
 
 export const declared = {
   keys: { [fabricSettings]: ["routes"] },
@@ -13,19 +20,52 @@ export const declared = {
         summary: (names) => `no gateway to ${names} works, so containers do not reach that range`,
         fix: askOperator,
       },
+      words: (route: Gateways) => ({
+        summary: `the route ${route.range} has no working gateway`,
+        fix: repair(route),
+      }),
     },
     /** Only one of the gateways of a route answers this node. */
-    "route-without-spare": {},
+    "route-without-spare": (route: Gateways) => ({
+      summary: `the route ${route.range} has no spare gateway without ${route.failed.join(", ")}`,
+      fix: repair(route),
+    }),
     /** This node is a gateway of a route, and does not reach its range. */
-    "gateway-without-exit": {},
+    "gateway-without-exit": (facts: Named<"self" | "range" | "cause"> & Listed<"via"> & Flags<"isLost">) => {
+      const { self, range, via, cause, isLost } = facts;
+      const update = `heddle route update ${shellWord(range)} --via ${via.map(shellWord).join(" ")}`;
+      const accept = isLost ? `, or accept its current routes with \`${update}\`` : "";
+      return {
+        summary: `gateway ${self} of the route ${range} ${cause}`,
+        fix: `restore that link or route of the host${accept}`,
+      };
+    },
     /** This node ignores a route that overlaps a pool or the service addresses, or cannot probe its gateways. */
-    "route-unusable": {},
+    "route-unusable": byKind({
+      overlap: ({ range, pool }: Named<"range" | "pool">) => ({
+        summary: `the route ${range} overlaps the pool ${pool}, and is ignored`,
+        fix: `run \`heddle route rm ${shellWord(range)}\`, and add a smaller range`,
+      }),
+      unprobed: ({ error, group }: Named<"error"> & Counted<"group">) => ({
+        summary: `gateways are not probed, so routes do not fail over: ${error}`,
+        fix: `run \`modprobe nfnetlink_log\`, or stop the program that uses nflog group ${group}`,
+      }),
+    }),
     /** A service is registered in the range of a route that lacks a working gateway. */
-    "routed-service-unreachable": {},
+    "routed-service-unreachable": ({ range, names }: Named<"range"> & Listed<"names">) => ({
+      summary: `the route ${range} lacks a working gateway, so some clients do not reach service ${someOf(names)}`,
+      fix: `see \`heddle route show ${shellWord(range)}\``,
+    }),
     /** No gateway of a route is in the fabric and has a running agent. */
-    "route-gateways-down": {},
+    "route-gateways-down": ({ range, via }: Named<"range"> & Listed<"via">) => ({
+      summary: `all gateways of the route ${range} are down or gone: ${via.join(", ")}`,
+      fix: `see \`heddle route show ${shellWord(range)}\`, or name others with \`heddle route update ${shellWord(range)} --via NODE\``,
+    }),
     /** A network of a route was removed and created again, so its containers take the routes of their own nodes. */
-    "route-network-replaced": {},
+    "route-network-replaced": (facts: Named<"range"> & Listed<"networks" | "replaced">) => ({
+      summary: `network ${someOf(facts.replaced)} was created again, so the route ${facts.range} no longer admits it`,
+      fix: `to admit it, run \`heddle route update ${shellWord(facts.range)} --network ${[...facts.networks, ...facts.replaced].map(shellWord).join(" ")}\`; otherwise update the route without it, or remove the route`,
+    }),
   } satisfies ProblemDeclarations,
   /** Routes to ranges outside of the fabric. */
   errors: {

@@ -1,12 +1,28 @@
 /** The declarations of sets. */
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import { byKind, type Named, type ProblemDeclarations } from "../../base/problems/index.ts";
+import { someOf } from "../../base/text/index.ts";
 
 export const declared = {
   keys: { "a set": ["sets/"] },
   problems: {
     /** A member of a set cannot be restored. */
-    "set-not-restored": { forOwner: {} },
+    "set-not-restored": {
+      forOwner: {},
+      words: byKind({
+        all: ({ failed }: { failed: readonly Named<"name" | "error">[] }) => ({
+          summary: someOf(
+            failed.map(({ name, error }) => `set ${name}: ${error}`),
+            1,
+          ),
+          fix: "run `heddle apply` with its file again",
+        }),
+        own: ({ name }: Named<"name">) => ({
+          summary: `set ${name} is not as declared`,
+          fix: "run `heddle apply` with its file again, which names the cause",
+        }),
+      }),
+    },
   } satisfies ProblemDeclarations,
   /** Sets, which `heddle apply` declares. */
   errors: {

@@ -1,7 +1,7 @@
 /** The problems of sets, for the row `sets` of `heddle status` and for their tenants. Pure. */
 import { type ComponentStatus, problemRows } from "../../api/index.ts";
 import type { OwnedProblem, Problem } from "../../base/problems/index.ts";
-import { ago, count, someOf } from "../../base/text/index.ts";
+import { ago, count } from "../../base/text/index.ts";
 import { nearEnd } from "../../daemon/process/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
 import { accessorOf, currentReport, type StoredSet } from "./records.ts";
@@ -11,14 +11,12 @@ type Tokens = Pick<RegistryReads["acl"]["tokens"], "get">;
 /** The servers restore a set with the rights of the token that applied it. */
 function tokenProblems(set: string, accessor: string, tokens: Tokens, nowMs: number): Problem[] {
   const token = tokens.get(accessor);
-  const end =
+  const leftMs =
     token?.expiresAtMs === undefined
       ? undefined
       : nearEnd({ ...token, expiresAtMs: token.expiresAtMs }, nowMs);
-  if (end === undefined) return [];
-  const summary = `the ACL token that applied set ${set} ${end}`;
-  const fix = "run `heddle apply` with its file again, and with a token that does not expire";
-  return [{ code: "acl-token-expiring", subject: set, summary, fix }];
+  if (leftMs === undefined) return [];
+  return [{ code: "acl-token-expiring", subject: set, facts: { kind: "set", set, leftMs } }];
 }
 
 /** The cause of a failed restore may name entries of others, so the owner learns only the set. */
@@ -28,11 +26,10 @@ export function ownedProblems(
   nowMs: number,
 ): OwnedProblem[] {
   return [...sets].flatMap(([name, set]) => {
-    const fix = "run `heddle apply` with its file again, which names the cause";
     const found: Problem[] =
       set.currentReport.problem === undefined
         ? tokenProblems(name, set.accessor, acl.tokens, nowMs)
-        : [{ code: "set-not-restored", summary: `set ${name} is not as declared`, fix }];
+        : [{ code: "set-not-restored", facts: { kind: "own", name } }];
     return found.map((problem) => ({ ...problem, tenant: tenancy.ofName(name) }));
   });
 }
@@ -50,15 +47,9 @@ export function setsComponent(
       : [];
   });
   if (sets.length === 0) return [];
-  const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));
-  if (problems.length > 0)
-    return problemRows("sets", [
-      {
-        code: "set-not-restored",
-        summary: someOf(problems, 1),
-        fix: "run `heddle apply` with its file again",
-      },
-    ]);
+  const failed = sets.flatMap(({ name, problem: error }) => (error ? { name, error } : []));
+  if (failed.length > 0)
+    return problemRows("sets", [{ code: "set-not-restored", facts: { kind: "all", failed } }]);
   const ending = sets.flatMap(({ name, text }) => tokenProblems(name, accessorOf(text), tokens, nowMs));
   if (ending.length > 0) return problemRows("sets", ending);
   const [last] = sets

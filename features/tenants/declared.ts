@@ -1,15 +1,33 @@
 /** The declarations of tenants. */
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import type { ProblemDeclarations } from "../../base/problems/index.ts";
+import type { Named, ProblemDeclarations } from "../../base/problems/index.ts";
+import { shellWord, someOf } from "../../base/text/index.ts";
 
 export const declared = {
   problems: {
     /** The fabric has tenants, but its ACLs no longer deny by default. */
-    "tenants-unprotected": {},
+    "tenants-unprotected": () => ({
+      summary: "the fabric has tenants, but clients without a token may change everything",
+      fix: "set `acl: deny` on all servers, and restart them",
+    }),
     /** A network belongs to a tenant that the store does not have, as after the restore of an older backup. */
-    "tenant-lost": {},
+    "tenant-lost": ({ name }: Named<"name">) => ({
+      summary: `tenant ${name} is missing in the store, so its tokens are refused; its networks stay closed to others`,
+      fix: `run \`heddle tenant add ${shellWord(name)}\`, which lists what the tenant would get, and repeat it with --adopt`,
+    }),
     /** A token or role of a tenant has a policy that grants more than a tenant can have. These rules have no effect. */
-    "tenant-policy-without-effect": { forOwner: {} },
+    "tenant-policy-without-effect": {
+      forOwner: {},
+      words: (facts: Named<"tenant" | "policy"> & { holders: readonly Named<"kind" | "id">[] }) => {
+        const { tenant, policy, holders } = facts;
+        const names = holders.map(({ kind, id }) => `${kind} ${id}`);
+        const { kind = "", id = "" } = holders[0] ?? {};
+        return {
+          summary: `${policy} grants more than tenant ${tenant} can have, without effect on ${someOf(names, 2)}`,
+          fix: `the operator replaces it by a policy that only shares or restricts, with \`heddle acl ${shellWord(kind)} update ${shellWord(id)} --policy NAME\``,
+        };
+      },
+    },
   } satisfies ProblemDeclarations,
   errors: {
     /**

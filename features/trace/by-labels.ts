@@ -3,6 +3,7 @@
  * policies on the sender's node, the ingress policies on the receiver's.
  */
 
+import { wordsOf } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { gateway4, hasSegment } from "../../overlay/index.ts";
@@ -95,7 +96,7 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
       (await hasBridgeNetfilter(kernel))
     )
       return decision;
-    return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.fix };
+    return { rule: wordsOf(bridgeNetfilterOff).summary, fix: wordsOf(bridgeNetfilterOff).fix };
   };
 }
 

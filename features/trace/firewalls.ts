@@ -1,6 +1,6 @@
 /** Finds rules of other programs on this node that drop a connection, and a full table that does. Starts nft and iptables, about 0.1 s. */
 import { familyOf, type Ip } from "../../base/addr/index.ts";
-import type { Advice } from "../../base/problems/index.ts";
+import { type Advice, shown } from "../../base/problems/index.ts";
 import { shellWord } from "../../base/text/index.ts";
 import type { FabricView } from "../../daemon/agent/index.ts";
 import { dropOf, type HostView, type Packet, type PacketFilter, readFilters } from "../../host/index.ts";
@@ -51,7 +51,7 @@ export async function readFirewalls(
   return {
     firewalls: findDrops(filters, packets),
     unreadFilters: unread,
-    ...(table?.code === "conntrack-full" && { fullTable: table }),
+    ...(table?.code === "conntrack-full" && { fullTable: shown(table) }),
     ...(refusal && { refusedNetwork: refusal }),
   };
 }

@@ -2,21 +2,21 @@
 import type { TraceHop } from "../../api/index.ts";
 import type { SideFacts } from "./facts.ts";
 
-export type Finding = Pick<TraceHop, "state" | "unchecked" | "text" | "cure">;
+export type HopVerdict = Pick<TraceHop, "state" | "unchecked" | "text" | "cure">;
 
 export interface HopKind {
   readonly hop: string;
   /** Pure. Returns undefined if this side has no such hop. */
-  readonly judge: (facts: SideFacts) => Finding | undefined;
+  readonly judge: (facts: SideFacts) => HopVerdict | undefined;
 }
 
-export const passed = (text: string): Finding => ({ state: "passed", text });
-export const failed = (text: string, fix: string): Finding => ({ state: "failed", text, cure: fix });
+export const passed = (text: string): HopVerdict => ({ state: "passed", text });
+export const failed = (text: string, fix: string): HopVerdict => ({ state: "failed", text, cure: fix });
 /** Explains a probe without an answer. Harmless as long as packets pass. */
-export const warning = (text: string, fix: string): Finding => ({ state: "warning", text, cure: fix });
+export const warning = (text: string, fix: string): HopVerdict => ({ state: "warning", text, cure: fix });
 
 /** A hop that could not be observed. It never counts as passed. */
-export const unchecked = (why: string, fix: string): Finding => ({
+export const unchecked = (why: string, fix: string): HopVerdict => ({
   ...warning(`not checked: ${why}`, fix),
   unchecked: true,
 });

@@ -3,6 +3,7 @@ import { systemClock as clock } from "../../base/clock/index.ts";
 import { FabricLevel } from "../../daemon/server/fabric-level.ts";
 import { gatheringMark } from "../../ipam/index.ts";
 import { MemoryStore } from "../../store/index.ts";
+import { worded } from "../../test/fixtures/worded.ts";
 import { upgradeBackend } from "./finish.ts";
 import { type Host, upgradeProblems } from "./old-hosts.ts";
 
@@ -56,7 +57,7 @@ test("a finish whose migration has failed is reported, and can be repeated", asy
   await expect(finish()).rejects.toThrow("the disk is full");
   const { state, changes } = await plan();
   expect(changes).toHaveLength(1);
-  expect(upgradeProblems(state, [], [])).toMatchObject([
+  expect(upgradeProblems(state, [], []).map(worded)).toMatchObject([
     { fix: expect.stringMatching(/upgrade finish.* again/) },
   ]);
   expect(await finish()).toMatchObject({ state: "finished" });

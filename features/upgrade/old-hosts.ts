@@ -1,9 +1,10 @@
 /** Finds the hosts that still run an earlier release, and what they mean for the end of an upgrade. Pure. */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Problem } from "../../base/problems/index.ts";
-import { levelOf, releaseAt } from "../../control/index.ts";
-import { describePeers, type Peer, type UpgradeState } from "../../daemon/server/index.ts";
+import { describeRelease, levelOf, releaseAt } from "../../control/index.ts";
+import type { Peer, UpgradeState } from "../../daemon/server/index.ts";
 import { levels } from "../../store/index.ts";
+import { describeHosts } from "./declared.ts";
 
 /** A server or a node, with the release that it ran last. */
 export interface Host extends Peer {
@@ -29,7 +30,7 @@ export function obstacleOf(old: readonly Host[]): FabricError | undefined {
     ? ", or remove a retired server with `heddle forget NAME`"
     : "";
   return refusal(
-    `these hosts are not upgraded: ${describeHosts(blocking)}`,
+    `these hosts are not upgraded: ${describeHosts(byRole(blocking))}`,
     `install ${own} there${retired}`,
   );
 }
@@ -45,31 +46,17 @@ export function upgradeProblems(
   refused: readonly Host[],
 ): Problem[] {
   const problems: Problem[] = [];
-  const fix = "run `heddle upgrade finish` on a server's host";
-  if (state === "migrating")
-    problems.push({
-      code: "upgrade-unfinished",
-      summary: `the finish of the upgrade to ${own} has begun, and has not migrated all records`,
-      fix: `${fix} again`,
-    });
+  const code = "upgrade-unfinished";
+  if (state === "migrating") problems.push({ code, facts: { kind: "migrating", own } });
   if (state === "unfinished" && old.length === 0)
-    problems.push({
-      code: "upgrade-unfinished",
-      summary: `all hosts run ${own}, but the upgrade is not finished`,
-      fix: `${fix} when you no longer need a rollback to ${previous}`,
-    });
-  if (refused.length > 0)
-    problems.push({
-      code: "release-too-old",
-      summary: `these hosts run a release that is too old for the fabric: ${describeHosts(refused)}`,
-      fix: `install ${own} there`,
-    });
+    problems.push({ code, facts: { kind: "due", own, previous } });
+  if (refused.length > 0) problems.push({ code: "release-too-old", facts: { own, hosts: byRole(refused) } });
   return problems;
 }
 
-function describeHosts(hosts: readonly Host[]): string {
-  const byRole = Map.groupBy(hosts, ({ role }) => role);
-  return [...byRole]
-    .map(([role, each]) => `${role}${each.length > 1 ? "s" : ""} ${describePeers(each)}`)
-    .join(" and ");
+function byRole(hosts: readonly Host[]) {
+  return Map.groupBy(
+    hosts.map((host) => ({ ...host, release: describeRelease(host.version) })),
+    ({ role }) => role,
+  );
 }

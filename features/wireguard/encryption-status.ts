@@ -94,42 +94,11 @@ function plainPaths(
 
 /** `paths` have one cause. */
 function problemOf(paths: readonly PlainPath[], { sites, ownFault }: EncryptionFacts): Problem {
-  const code = "path-unencrypted";
-  const [first] = paths;
-  const readable = `the traffic of containers with ${nodesOf(paths)} is readable between public addresses`;
-  switch (first?.cause) {
-    case "backend":
-      return {
-        code,
-        summary: `${readable}, because the backend of network ${someOf([...new Set(paths.map(({ network = "" }) => network))])} cannot use WireGuard`,
-        fix: "move its containers to a network with the backend auto, and remove it",
-      };
-    case "guard":
-      return {
-        code,
-        summary: `a tenant's machine could forge the packets of ${nodesOf(paths)}: ${ownFault?.summary ?? "WireGuard has not connected the nodes"}`,
-        fix:
-          ownFault?.fix ??
-          `apply the fixes of \`heddle doctor\` here and on ${first.node}, or forget that node if it is gone`,
-      };
-    case "handshake":
-      return ownFault
-        ? { code, summary: `${readable}: ${ownFault.summary}`, fix: ownFault.fix ?? "see the log" }
-        : {
-            code,
-            summary: `${readable}, because WireGuard has not connected the nodes`,
-            fix: `open ${sites.others.get(first.node)?.ports}, or follow the row \`encryption\` on ${first.node} if that names another cause`,
-          };
-    case "setting":
-    case "link":
-    case undefined:
-      return {
-        code,
-        // It names no node, so that the status of the fabric merges the reports of all nodes.
-        summary: "encryption is not set, so the traffic of containers is readable between public addresses",
-        fix: "run `heddle encryption on`, or accept this with `heddle encryption off`",
-      };
-  }
+  const { node = "", cause = "setting" } = paths[0] ?? {};
+  const nodes = [...new Set(paths.map((path) => path.node))];
+  const networks = [...new Set(paths.flatMap(({ network }) => network ?? []))];
+  const facts = { nodes, networks, ownFault, ports: sites.others.get(node)?.ports };
+  return { code: "path-unencrypted", facts: { kind: cause === "link" ? "setting" : cause, ...facts } };
 }
 
 function nodesOf(paths: readonly PlainPath[]): string {

@@ -1,7 +1,6 @@
 /** The WireGuard device in `heddle status`. The row `paths` covers the paths through it. */
 import { type ComponentStatus, problemRows, statusRow } from "../../api/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
-import { problemOfFault } from "../../base/problems/index.ts";
 import { someOf } from "../../base/text/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
@@ -26,7 +25,7 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
   if (problem !== undefined || engine === undefined)
     return problemRows(
       "wireguard",
-      [problemOfFault("wireguard-failing", problem ?? { summary: "starting" })],
+      [{ code: "wireguard-failing", facts: problem ?? { summary: "starting" } }],
       details,
     );
   const { port, publicAddress, isRelay } = identity;
@@ -40,9 +39,5 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
 }
 
 export function refusedRelayComponent(node: string, isEphemeral = false): ComponentStatus {
-  const summary = "the servers do not allow this node to be a relay";
-  const fix = isEphemeral
-    ? "start without --relay, because the node is ephemeral"
-    : `add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`;
-  return statusRow("relay", [{ code: "relay-refused", summary, fix }]);
+  return statusRow("relay", [{ code: "relay-refused", facts: { node, isEphemeral } }]);
 }

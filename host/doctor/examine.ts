@@ -1,7 +1,7 @@
 /** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
-import type { ProblemCode } from "../../base/problems/index.ts";
+import { type Problem, type ProblemCode, shown, wordsOf } from "../../base/problems/index.ts";
 import { asideNotes } from "./aside-notes.ts";
-import type { Finding } from "./check.ts";
+import { obstacleOf } from "./check.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { fragmentNotes } from "./fragment-notes.ts";
 import { systemHost } from "./host-view.ts";
@@ -61,7 +61,7 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
   let reports = await inspect(host, used);
   const fixed: AppliedFix[] = [];
   for (let round = 0; fix && round < roundsMax; round++) {
-    const isNew = ({ summary }: Finding) => !fixed.some((each) => each.summary === summary);
+    const isNew = (problem: Problem) => !fixed.some(({ summary }) => summary === wordsOf(problem).summary);
     const applied = applyFixes(dataDir, reports.flatMap((report) => report.problems).filter(isNew));
     if (applied.length === 0) break;
     fixed.push(...applied);
@@ -71,13 +71,7 @@ export async function examineHost(options: ExamineOptions): Promise<Examination>
   }
   return {
     obstacles: reports.flatMap(({ name, problems }) =>
-      problems.map(({ code, summary, fix: cure, safeFix }) => ({
-        code,
-        check: name,
-        summary,
-        cure,
-        fixable: safeFix !== undefined,
-      })),
+      problems.map((each) => obstacleOf(name, shown(each), each.safeFix !== undefined)),
     ),
     unknown: reports.flatMap(({ name, reason }) => (reason === undefined ? [] : [{ check: name, reason }])),
     fixed,

@@ -2,8 +2,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { testDirectory } from "../../test/fixtures/directory.ts";
-import { fixedBy } from "./check.ts";
+import type { Fix, HostProblem } from "./check.ts";
 import { applyFixes, plannedUndo, undoFixes } from "./fixes.ts";
+
+const fixedBy = (summary: string, safeFix: Fix): HostProblem => ({
+  code: "writes-refused",
+  facts: { summary },
+  safeFix,
+});
 
 describe("applyFixes()", () => {
   let directory = "";
@@ -17,7 +23,7 @@ describe("applyFixes()", () => {
   };
 
   test("applies fixes that can be undone, and records how", () => {
-    const [applied] = applyFixes(directory, [touch("a"), { summary: "by hand", fix: "think" }]);
+    const [applied] = applyFixes(directory, [touch("a"), { code: "host-resolver", facts: {} }]);
     expect(applied).toMatchObject({ summary: "no a", undo: `rm -f ${join(directory, "a")}` });
     expect(existsSync(join(directory, "a"))).toBe(true);
 

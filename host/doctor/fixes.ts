@@ -7,7 +7,9 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
-import { type Command, type Finding, type Fix, shellLine } from "./check.ts";
+import { wordsOf } from "../../base/problems/index.ts";
+import { shellLine } from "../../base/text/index.ts";
+import type { Command, Fix, HostProblem } from "./check.ts";
 
 export interface AppliedFix {
   readonly summary: string;
@@ -21,13 +23,15 @@ export interface AppliedFix {
 const commandTimeoutMs = 30_000;
 
 /** Applies all safe fixes and skips other problems. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
-export function applyFixes(dataDir: string, problems: readonly Finding[]): readonly AppliedFix[] {
-  return problems.flatMap(({ summary, safeFix }): AppliedFix[] => {
+export function applyFixes(dataDir: string, problems: readonly HostProblem[]): readonly AppliedFix[] {
+  return problems.flatMap((problem): AppliedFix[] => {
+    const { safeFix } = problem;
     if (!safeFix) return [];
     const before = readFixes(dataDir);
     storeFixes(dataDir, [safeFix, ...before]);
     const error = apply(safeFix);
     if (error !== undefined) storeFixes(dataDir, before);
+    const { summary } = wordsOf(problem);
     const applied = { summary, done: shellLine(safeFix.commands), undo: shellLine(safeFix.reverse) };
     return [error === undefined ? applied : { ...applied, error }];
   });

@@ -3,7 +3,7 @@
 import { messageOf } from "../../base/errors/index.ts";
 import { type Problem, traitsOf } from "../../base/problems/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import type { Check, Finding } from "./check.ts";
+import type { Check, HostProblem } from "./check.ts";
 import { checks } from "./checks/index.ts";
 import type { HostView } from "./host-view.ts";
 import type { HostUses } from "./uses.ts";
@@ -12,7 +12,7 @@ export interface CheckReport {
   readonly name: string;
   /** `unknown` means that the facts are not available on this host or to this user. */
   readonly state: "ok" | "problem" | "unknown";
-  readonly problems: readonly (Problem & Finding)[];
+  readonly problems: readonly HostProblem[];
   /** Why the check, or a part of it, could not be made. Absent if it does not apply to this host. */
   readonly reason?: string;
 }
@@ -33,7 +33,7 @@ export async function inspect(
 }
 
 async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): Promise<CheckReport> {
-  const { name, code, needsRoot = false } = check;
+  const { name, needsRoot = false } = check;
   const unknown = (reason: string): CheckReport => ({ name, state: "unknown", problems: [], reason });
   if (needsRoot && !host.isRoot) return unknown("only root can read it");
   const late = Promise.withResolvers<"late">();
@@ -43,7 +43,7 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
     if (facts === "late") return unknown(`it took more than ${formatDuration(checkTimeoutMs)}`);
     if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
     if (facts === undefined) return { name, state: "unknown", problems: [] };
-    const problems = check.judge(facts, uses).map((finding) => ({ code, ...finding }));
+    const problems = check.judge(facts, uses);
     const reason = check.whyPartial?.(facts);
     if (problems.length > 0) return { name, state: "problem", problems, ...(reason && { reason }) };
     return reason === undefined ? { name, state: "ok", problems } : unknown(reason);

@@ -1,6 +1,5 @@
 /** The fix for a name server of the host that has the port of the containers' DNS. Loaded only if there is one. */
-import { shellOperands, shellWord } from "../../base/text/index.ts";
-import { shellLine } from "./check.ts";
+import { shellLine, shellOperands, shellWord } from "../../base/text/index.ts";
 import type { HostView } from "./host-view.ts";
 
 interface NameServer {
@@ -30,21 +29,20 @@ const nameServers: ReadonlyMap<string, NameServer> = new Map(
 );
 const gatewayPattern = String.raw`\b169\.254\.1\.1\b`;
 
-/** Returns how to restrict a known name server to other addresses. */
+/** Returns the shell commands that restrict a known name server to other addresses; none if only its operator can tell how. */
 export function listenElsewhere(
   { program = "", address }: { readonly program?: string; readonly address: string },
   host: HostView,
-): string {
+): readonly string[] {
   const server = nameServers.get(program);
-  if (!server) return `systemctl stop ${shellOperands(program || "PROGRAM")}`;
+  if (!server) return [`systemctl stop ${shellOperands(program || "PROGRAM")}`];
   const askedIn = filesWithGateway(server, host);
   const script = `/^\\s*${server.key}/s/${gatewayPattern}/127.0.0.1/`;
   const steps = [
     ...(askedIn.length > 0 ? [shellLine([["sed", "-i", "--follow-symlinks", script, ...askedIn]])] : []),
     ...(address === "*" ? [`printf '${server.settings}' > ${server.folder}/heddle.conf`] : []),
   ];
-  if (steps.length === 0) return `configure ${program} to leave out the address ${address}, and restart it`;
-  return [...steps, `systemctl restart ${shellWord(program)}`].join(" && ");
+  return steps.length === 0 ? [] : [...steps, `systemctl restart ${shellWord(program)}`];
 }
 
 function filesWithGateway({ file, folder, key }: NameServer, host: HostView): readonly string[] {

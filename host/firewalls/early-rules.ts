@@ -4,7 +4,8 @@
  *
  * The list may be a set whose members are unknown here, and contain nodes. So the operator runs this fix.
  */
-import { type Finding, shellLine } from "../doctor/check.ts";
+
+import type { HostProblem } from "../doctor/check.ts";
 import {
   appliesTo,
   type FilterRule,
@@ -24,7 +25,7 @@ interface Move {
 }
 
 /** @param packets those that the fabric needs; they pass before, during and after the fix */
-export function earlyRules(filter: PacketFilter, packets: readonly Packet[]): Finding[] {
+export function earlyRules(filter: PacketFilter, packets: readonly Packet[]): HostProblem[] {
   const moves = [...filter.chains].flatMap(([from, { hook, rules }]) =>
     rules.filter(isOfFix).flatMap((rule) => {
       const admitted = packets.filter((packet) => packet.hook === hook && appliesTo(rule, packet));
@@ -45,13 +46,14 @@ export function earlyRules(filter: PacketFilter, packets: readonly Packet[]): Fi
     ),
     ...moves.map(({ from, words }) => ["-D", from, ...words]),
   ];
-  const chains = [...new Set(moves.map(({ from }) => from))].join(", ");
-  return [
-    {
-      summary: `rules with the comment heddle in chain ${chains} of ${program[0]} admit addresses that your later rules block; the fix moves them behind yours`,
-      fix: shellLine(commands.map((words) => [...program, ...words])),
-    },
-  ];
+  const chains = moves.map(({ from }) => from);
+  const facts = {
+    kind: "early",
+    program,
+    chains,
+    commands: commands.map((words) => [...program, ...words]),
+  } as const;
+  return [{ code: "host-firewall", facts }];
 }
 
 /** Returns undefined if the rule overrules no list. */

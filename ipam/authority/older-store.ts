@@ -8,8 +8,9 @@
  * recovery has replaced, and proves nothing.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { olderStoreOfTenantFix } from "../../base/problems/index.ts";
 import type { NodeLease, UnconfirmedClaim } from "../plan/claims.ts";
-import { offsetAbove, olderStoreOfTenantFix } from "../recovery/index.ts";
+import { offsetAbove } from "../recovery/index.ts";
 
 /** The numbers that a node has got from this store. */
 export interface Remembered {

@@ -4,8 +4,7 @@
  * offset: all later epochs, serials and renewals are above it, and those of the replaced history are not.
  */
 import { FabricError } from "../../base/errors/index.ts";
-import type { Problem } from "../../base/problems/index.ts";
-import { shellWord } from "../../base/text/index.ts";
+import { otherStoreFix, type Problem, wordsOf } from "../../base/problems/index.ts";
 import { encodeRecord, type Store } from "../../store/index.ts";
 import { readTogether, type Snapshot } from "../plan/plan-reader.ts";
 import { ipamKeys } from "../plan/records.ts";
@@ -38,25 +37,18 @@ export function offsetAbove(numbers: readonly number[]): number {
 export function offsetOf(snapshot: Snapshot, action: string): number {
   const mark = snapshot.get<RecoveryMark>(ipamKeys.recovery);
   if (mark?.phase !== "gathering") return mark?.offset ?? 0;
-  const { summary, fix } = olderStoreProblem(mark) ?? {
-    summary: "a recovery of the address plan is in progress",
-    fix: "run `heddle recover status` on a server's host for the next step",
-  };
+  const { summary, fix } = wordsOf(
+    olderStoreProblem(mark) ?? {
+      summary: "a recovery of the address plan is in progress",
+      fix: "run `heddle recover status` on a server's host for the next step",
+    },
+  );
   throw new FabricError("IPAM_RECOVERING", `${action}: ${summary}`, { fix });
 }
 
 /** Returns undefined for a recovery that has another cause. */
 export function olderStoreProblem({ witness }: RunningRecovery): Problem | undefined {
-  if (witness === undefined) return undefined;
-  return {
-    code: "store-older",
-    summary: `the servers' store was restored from an older copy, as node ${witness} has shown, so the servers admit no node and hand out no address`,
-    fix: "run `heddle recover finish` on a server's host; if it refuses, `heddle recover status` shows the next step",
-  };
-}
-
-export function olderStoreOfTenantFix(nodes: readonly string[]): string {
-  return `if a server was restored, stop the servers, run \`heddle recover begin\`, start them, and run \`heddle recover finish\`; otherwise run \`heddle node revoke ${shellWord(nodes[0] ?? "NAME")}\``;
+  return witness === undefined ? undefined : { code: "store-older", facts: { witness } };
 }
 
 /** Confirms that a node may give up its addresses. It holds only for this store, not for a restored copy of it. */
@@ -76,11 +68,6 @@ export async function assertGivenUp(store: Store, node: string): Promise<void> {
     `join node "${node}": its addresses come from another store, so its containers would lose them`,
     { fix: otherStoreFix([node]), details: { node } },
   );
-}
-
-/** Returns the ways to admit nodes from another store, the most complete one first. */
-export function otherStoreFix(nodes: readonly string[]): string {
-  return `restore the backup with \`heddle snapshot restore FILE\` on a server's host, or without one run \`heddle recover begin\`; to disconnect the containers instead, run \`heddle recover cancel --gone ${nodes.map(shellWord).join(" ")}\``;
 }
 
 export async function isGathering(store: Store): Promise<boolean> {

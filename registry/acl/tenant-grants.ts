@@ -1,12 +1,4 @@
-/**
- * Judges the policies of tenants' tokens and roles. A write is refused if it links a policy that asks for more than a tenant can
- * have. A policy or role can also change later, and a login combines binding rules, so such links exist nevertheless. They grant
- * nothing (tenant-rights.ts), and are reported. Pure.
- *
- * Cost of a report: one pass over the tokens and roles per change of an ACL record.
- */
-import type { Advice } from "../../base/problems/index.ts";
-import { shellWord, someOf } from "../../base/text/index.ts";
+import { shellWord } from "../../base/text/index.ts";
 import { type AclRecords, anonymousTokenId, type PolicyEntry, type TokenRecord } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
@@ -40,17 +32,23 @@ export function excessRefusal({ tenant, policy, rule }: Excess): string {
   return `apply ${tenantTemplate}: ${titleOf(policy)} has ${ruleText(rule)}, which a tenant cannot get; ${fix}`;
 }
 
+export interface ExcessFacts {
+  readonly tenant: string;
+  readonly policy: string;
+  readonly holders: readonly { readonly kind: "role" | "token"; readonly id: string }[];
+}
+
 interface Findings {
   readonly version: number;
-  readonly problems: ReadonlyMap<string, readonly Advice[]>;
+  readonly problems: ReadonlyMap<string, readonly ExcessFacts[]>;
   readonly narrowed: ReadonlySet<string>;
 }
 
 const findings = new WeakMap<AclReads, Findings>();
 const problemsPerTenantMax = 10;
 
-/** Returns one problem per policy that asks for too much. The text names no rule, because a rule can name another tenant. */
-export function tenantTokenProblems(acl: AclReads, tenant: string): readonly Advice[] {
+/** Returns one problem per policy that asks for too much. The facts name no rule, because a rule can name another tenant. */
+export function tenantTokenProblems(acl: AclReads, tenant: string): readonly ExcessFacts[] {
   return findingsOf(acl).problems.get(tenant) ?? [];
 }
 
@@ -78,16 +76,14 @@ function problemsOf(tokens: readonly TokenRecord[], acl: AclReads): Findings["pr
     const excess = excessOf(holder, acl);
     return excess ? { ...excess, holder } : [];
   });
-  const problems = new Map<string, Advice[]>();
+  const problems = new Map<string, ExcessFacts[]>();
   for (const same of Map.groupBy(links, ({ tenant, policy }) => `${tenant} ${policy.id}`).values()) {
-    const [{ tenant, policy, holder }] = same as [(typeof links)[number]];
-    const names = same.map(({ holder: each }) => ("name" in each ? `role ${each.name}` : `token ${each.id}`));
-    const [kind, id] = "name" in holder ? ["role", holder.name] : ["token", holder.id];
+    const [{ tenant, policy }] = same as [(typeof links)[number]];
+    const holders = same.map(({ holder }): ExcessFacts["holders"][number] =>
+      "name" in holder ? { kind: "role", id: holder.name } : { kind: "token", id: holder.id },
+    );
     const before = problems.get(tenant) ?? [];
-    const problem = {
-      summary: `${titleOf(policy)} grants more than tenant ${tenant} can have, without effect on ${someOf(names, 2)}`,
-      fix: `the operator replaces it by a policy that only shares or restricts, with \`heddle acl ${shellWord(kind)} update ${shellWord(id)} --policy NAME\``,
-    };
+    const problem = { tenant, policy: titleOf(policy), holders };
     if (before.length < problemsPerTenantMax) problems.set(tenant, [...before, problem]);
   }
   return problems;

@@ -4,6 +4,7 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { firewall } from "../../host/doctor/checks/firewall.ts";
 import { defaultUses } from "../../host/doctor/uses.ts";
 import { inspect } from "../../host/index.ts";
+import { worded } from "../fixtures/worded.ts";
 import { waitFor } from "../lab/command.ts";
 import { commandPoll } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -116,7 +117,7 @@ describe("a host with a firewall", () => {
         publicTargets: [{ address: parseIp("10.77.1.200"), ip: parseIp("10.72.0.9"), port: 80 }],
       };
       const problems = async () =>
-        (await inspect(host, uses, [firewall])).flatMap((report) => report.problems);
+        (await inspect(host, uses, [firewall])).flatMap((report) => report.problems).map(worded);
       const [found] = await problems();
       expect(found?.fix).toContain(cidr);
       own.run(["sh", "-ec", found?.fix ?? ""]);

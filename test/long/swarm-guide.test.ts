@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { shellLine } from "../../host/index.ts";
+import { shellLine } from "../../base/text/index.ts";
 import { waitFor } from "../lab/command.ts";
 import { compiledDocker } from "../lab/compiled-runtimes.ts";
 import { SwarmFabric, webClient, webServer } from "../lab/swarm-fabric.ts";

@@ -39,7 +39,7 @@ test("a feature's declarations import only from base, because every command load
     ({ path, text }) =>
       path.startsWith("features/") &&
       isDeclaration(path) &&
-      /^import (?!type )[^;]*from "(?!\.\.\/\.\.\/base\/)/m.test(text),
+      /^import (?!type )[^;]*from "(?!\.\.\/\.\.\/base\/|\.\/problems(-\w+)?\.ts")/m.test(text),
   );
   expect(heavy.map(({ path }) => path)).toEqual([]);
 });

@@ -31,7 +31,7 @@ export interface LinkServersOptions {
   readonly reach: (address: string, name: string | undefined) => Promise<void>;
 }
 
-type Finding = { readonly address: string } | { readonly misses: number; readonly reason: string };
+type ProbeResult = { readonly address: string } | { readonly misses: number; readonly reason: string };
 
 export class LinkServers {
   readonly #options: LinkServersOptions;
@@ -39,7 +39,7 @@ export class LinkServers {
   readonly #saving: Runner;
   #listed: readonly ServerPlace[];
   /** The last probe of each listed server, by its key. */
-  #findings = new Map<string, Finding>();
+  #results = new Map<string, ProbeResult>();
 
   constructor(options: LinkServersOptions) {
     const { clock, limits, log } = options.context;
@@ -72,9 +72,9 @@ export class LinkServers {
   /** Returns the servers that do not answer, each with its reason, if the link therefore depends on one server. */
   missingForFailover(): readonly string[] {
     const { record, context } = this.#options;
-    const missing = [...this.#findings].flatMap(([key, finding]) =>
-      "misses" in finding && finding.misses >= context.limits.linkProbeMissesMax
-        ? `${key} (${finding.reason})`
+    const missing = [...this.#results].flatMap(([key, result]) =>
+      "misses" in result && result.misses >= context.limits.linkProbeMissesMax
+        ? `${key} (${result.reason})`
         : [],
     );
     const { length } = this.#listed;
@@ -101,8 +101,8 @@ export class LinkServers {
   }
 
   #reachedAt(server: ServerPlace): string | undefined {
-    const finding = this.#findings.get(keyOfServer(server));
-    return finding && "address" in finding ? finding.address : undefined;
+    const result = this.#results.get(keyOfServer(server));
+    return result && "address" in result ? result.address : undefined;
   }
 
   #routes(server: ServerPlace): readonly string[] {
@@ -111,9 +111,9 @@ export class LinkServers {
 
   async #probe(): Promise<void> {
     const { reach, context } = this.#options;
-    const probe = async (server: ServerPlace): Promise<[string, Finding]> => {
+    const probe = async (server: ServerPlace): Promise<[string, ProbeResult]> => {
       const key = keyOfServer(server);
-      const last = this.#findings.get(key);
+      const last = this.#results.get(key);
       const routes = [...new Set([this.#reachedAt(server) ?? [], this.#routes(server)].flat())];
       try {
         return [key, { address: await firstRoute(server, routes, (address) => reach(address, server.name)) }];
@@ -122,9 +122,9 @@ export class LinkServers {
         return [key, { misses, reason: causeOf(error).replace(/^.*?: /, "") }];
       }
     };
-    this.#findings = new Map(await Promise.all(this.#listed.map(probe)));
+    this.#results = new Map(await Promise.all(this.#listed.map(probe)));
     const { linkProbeMs, linkRenewRetryMs, linkRetryMs, linkProbeMissesMax } = context.limits;
-    const misses = [...this.#findings.values()].flatMap((each) => ("misses" in each ? each.misses : []));
+    const misses = [...this.#results.values()].flatMap((each) => ("misses" in each ? each.misses : []));
     const retryMs = Math.min(...misses) < linkProbeMissesMax ? linkRetryMs : linkRenewRetryMs;
     if (this.#listed.length > 0) this.#probing.requestIn(misses.length > 0 ? retryMs : linkProbeMs);
   }

@@ -51,9 +51,7 @@ export const cniPart = agentPart({
           await endpoints.assertWritable();
           return [{ name: "cni", state: "ok", summary: join(runDir, cniSocket) }];
         } catch (error) {
-          const summary = `no container can be added: ${messageOf(error)}`;
-          const fix = "make room on the disk of the agent's data directory";
-          return problemRows("cni", [{ code: "cni-unavailable", summary, fix }]);
+          return problemRows("cni", [{ code: "cni-unavailable", facts: { error: messageOf(error) } }]);
         }
       },
     };

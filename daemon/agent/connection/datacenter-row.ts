@@ -3,12 +3,9 @@
  * with another name than its server's cannot resolve `web.service.NAME.consul`. `heddle join` reads the row's details.
  */
 import { type ComponentStatus, problemRows } from "../../../api/index.ts";
-import { shellWord } from "../../../base/text/index.ts";
 
 /** @param ofServer undefined before the first session */
 export function datacenterRows(own: string, ofServer: string | undefined): ComponentStatus[] {
   if (!ofServer || ofServer.toLowerCase() === own.toLowerCase()) return [];
-  const summary = `this node has the datacenter ${own}, but its server has ${ofServer}, so names with ${ofServer} do not resolve here`;
-  const fix = `give the agent \`--datacenter ${shellWord(ofServer)}\`, or that key in heddle.yaml, and restart it`;
-  return problemRows("datacenter", [{ code: "datacenter-differs", summary, fix }], { ofServer });
+  return problemRows("datacenter", [{ code: "datacenter-differs", facts: { own, ofServer } }], { ofServer });
 }

@@ -2,9 +2,8 @@
 
 import { type AgentBackend, type ComponentStatus, problemRows, statusRow } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import { type Fault, prefixed } from "../../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
-import { ago, formatNumber } from "../../../base/text/index.ts";
+import type { Fault } from "../../../base/errors/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import {
   type AgentTrust,
   type AgentTrustEvent,
@@ -85,18 +84,17 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 /** @param refusal explains a rejected certificate better than the error of the connection */
 export function serverComponent({ state }: ControlClient, refusal?: Fault): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
-  const contact = lastContactMs === undefined ? "never heard" : `last contact ${ago(lastContactMs)}`;
-  const connection = `connected to ${welcome?.server} at ${address}`;
   const problems: Problem[] = [];
   if (!connected) {
-    const why = prefixed(`not connected (${contact}): `, refusal ?? error ?? { summary: address });
-    problems.push(problemOfFault("not-connected", why, "see `heddle status --fabric`"));
-  } else if (storeSilentMs !== undefined) {
-    const summary = `${connection}, which lost its store ${ago(storeSilentMs)}`;
-    problems.push({ code: "server-without-store", summary, fix: "run `heddle server ls` on that server" });
-  }
+    const { summary, fix }: Fault = refusal ?? error ?? { summary: address };
+    problems.push({ code: "not-connected", facts: { kind: "own", lastContactMs, summary, fix } });
+  } else if (storeSilentMs !== undefined)
+    problems.push({
+      code: "server-without-store",
+      facts: { server: welcome?.server, address, storeSilentMs },
+    });
   return statusRow("server", problems, {
-    ok: connection,
+    ok: `connected to ${welcome?.server} at ${address}`,
     details: {
       address,
       views,
@@ -110,9 +108,9 @@ export function serverComponent({ state }: ControlClient, refusal?: Fault): Comp
 /** Not part of the row `server`, which the status of the fabric leaves out. */
 export function watchersRows({ state: { reachedCallsMax } }: ControlClient): ComponentStatus[] {
   if (reachedCallsMax === undefined) return [];
-  const summary = `the agent forwards its maximum of ${formatNumber(reachedCallsMax)} requests, and refuses further watchers of the clients that have most`;
-  const fix = "stop some watchers on this node, or let them watch one prefix instead of many keys";
-  return problemRows("watchers", [{ code: "watchers-refused", summary, fix }]);
+  return problemRows("watchers", [
+    { code: "watchers-refused", facts: { kind: "agent", max: reachedCallsMax } },
+  ]);
 }
 
 /** Logs control events. A refusal is a warning the first time, and a debug message when it repeats every few seconds. */

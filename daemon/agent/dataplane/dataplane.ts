@@ -13,11 +13,11 @@ import { type ComponentStatus, problemRows, statusRow } from "../../../api/index
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { faultOfMessage, prefixed } from "../../../base/errors/index.ts";
+import { faultOfMessage } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
+import { cutOffCause, type Problem } from "../../../base/problems/index.ts";
 import { identityOf } from "../../../base/tenancy/index.ts";
-import { count, someOf } from "../../../base/text/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
 import {
   type BlockSource,
@@ -58,9 +58,6 @@ import { NodeAddress } from "./node-address.ts";
 import { endpointTenants, openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths, nodePathsMax } from "./node-paths.ts";
-
-const cutOffCause =
-  "as the node lost its data directory, the address has another owner, or a tenant's network is gone";
 
 const cutOffWarning = `removed the interface of a running container, ${cutOffCause}; recreate the container`;
 
@@ -402,15 +399,7 @@ export class Dataplane {
 /** The row `containers` of `heddle status`, which appears while running containers lack an interface. */
 function cutOffComponents(endpoints: readonly string[]): ComponentStatus[] {
   if (endpoints.length === 0) return [];
-  const removed = `removed ${count(endpoints.length, "interface")} (${someOf(endpoints)})`;
-  const fix = "recreate each container that `heddle status --json` lists";
-  return problemRows(
-    "containers",
-    [{ code: "containers-cut-off", summary: `${removed}, ${cutOffCause}`, fix }],
-    {
-      endpoints,
-    },
-  );
+  return problemRows("containers", [{ code: "containers-cut-off", facts: { endpoints } }], { endpoints });
 }
 
 /** The overlay in `heddle status`. */
@@ -419,14 +408,12 @@ function overlayComponent(
   nodes: readonly NodePath[],
   counts: { readonly endpoints: number; readonly nodesWithBlocks: number },
 ): ComponentStatus {
-  const first = problems
-    .slice(0, 1)
-    .map((failure) =>
-      problemOfFault(
-        "overlay-failing",
-        prefixed(`${count(problemCount, "problem")}, first: `, faultOfMessage(failure)),
-      ),
-    );
+  const first = problems.slice(0, 1).map(
+    (each): Problem => ({
+      code: "overlay-failing",
+      facts: { total: problemCount, ...faultOfMessage(each) },
+    }),
+  );
   const families = hasIpv6 ? "" : "; IPv4 only, as this kernel has no IPv6";
   return statusRow("overlay", first, {
     ok: `${count(counts.endpoints, "endpoint")}, ${count(counts.nodesWithBlocks, "node")} with address blocks${families}`,

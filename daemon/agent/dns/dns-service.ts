@@ -8,9 +8,8 @@ import { type ComponentStatus, type Metric, problemRows, statusRow } from "../..
 import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { faultOf, isFabricError, prefixed } from "../../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
+import { faultOf, isFabricError } from "../../../base/errors/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
@@ -138,19 +137,8 @@ export class DnsService {
     const circle = upstreams.length > 0 && upstreams.every(({ loops }) => loops);
     const problems: Problem[] = [];
     if (!this.#gateway)
-      problems.push(
-        problemOfFault(
-          "dns-not-for-containers",
-          faultOf(this.#gatewayProblem, "not for containers: "),
-          "see the rows `server` and `overlay`",
-        ),
-      );
-    if (circle)
-      problems.push({
-        code: "dns-loop",
-        summary: `other names fail: ${upstreams[0]?.server} forwards them back to this server`,
-        fix: "give that server another name server, or start the agent with --upstream",
-      });
+      problems.push({ code: "dns-not-for-containers", facts: faultOf(this.#gatewayProblem) });
+    if (circle) problems.push({ code: "dns-loop", facts: { server: upstreams[0]?.server } });
     const hidden = this.#options.whyAllHidden();
     const gateway = this.#gateway ? `, ${printHostPort(gatewayListen)} for containers` : "";
     return [
@@ -167,12 +155,7 @@ export class DnsService {
           failing.length > 0 && Boolean(this.#options.guests?.servers().length),
         ),
       ),
-      ...problemRows(
-        "names",
-        hidden
-          ? [problemOfFault("names-hidden", prefixed("DNS returns no service: ", faultOfHidden(hidden)))]
-          : [],
-      ),
+      ...problemRows("names", hidden ? [{ code: "names-hidden", facts: faultOfHidden(hidden) }] : []),
     ];
   }
 
@@ -301,23 +284,9 @@ export class DnsService {
  */
 function upstreamFindings(all: readonly Failing[], isUpstreamGiven: boolean, hasDocker: boolean): Problem[] {
   const counted = all.filter(({ zones, isMissed }) => isMissed || isUpstreamGiven || !zones.includes(""));
-  return [...new Map(counted.map((each) => [`${each.server} ${each.isStub}`, each])).values()].map(
-    ({ server, kind, zones, isStub, hasOther }) => {
-      const isDefault = zones.includes("");
-      const fault = kind === "silent" ? "does not answer" : "answers only with errors";
-      const names = isDefault ? "outside names" : `names below ${someOf(zones)}`;
-      const effect = hasOther ? `${names} depend on the remaining servers` : `${names} do not resolve`;
-      const option = isDefault ? "--upstream" : "--forward";
-      const source = isStub
-        ? "the keys of its stub zone"
-        : isDefault && !isUpstreamGiven
-          ? `/etc/resolv.conf${hasDocker ? ', or in "dns" of Docker\'s daemon.json' : ""}`
-          : `${option} and restart the agent`;
-      return {
-        code: "dns-upstream-failing",
-        summary: `name server ${server} ${fault}, so ${effect}`,
-        fix: `repair that server or the network to it; if it is retired, replace it in ${source}`,
-      };
-    },
-  );
+  const distinct = new Map(counted.map((each) => [`${each.server} ${each.isStub}`, each]));
+  return [...distinct.values()].map((each) => ({
+    code: "dns-upstream-failing",
+    facts: { ...each, isUpstreamGiven, hasDocker },
+  }));
 }

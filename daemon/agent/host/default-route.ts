@@ -10,7 +10,6 @@
 import { cidrFamily, cidrPrefix, type Family, familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { shellWord } from "../../../base/text/index.ts";
 import { isLearned } from "../../../bgp/index.ts";
 import { isDefaultRoute } from "../../../ipam/index.ts";
 import { chosenRoute, type Kernel, mainTable, type Route, scopeUniverse } from "../../../kernel/index.ts";
@@ -83,24 +82,14 @@ export class DefaultRoute {
     );
     // The row `underlay` reports a host without its address. A host may also move to a network without IPv6.
     if (!addresses.some(({ ip }) => underlay().includes(ip)) || (family === 6 && !hasAddress)) return [];
-    const gateway = via && `via ${familyOf(via) > family ? "inet6 " : ""}${via}`;
-    const hop = [gateway, link && `dev ${shellWord(link.name)}`].filter(Boolean).join(" ");
-    const summary = `the host has lost its IPv${family} default route${hop && ` (${hop})`}, so its containers reach nothing outside of the fabric and the host's own networks`;
-    const code = "default-route-lost";
-    const dismissal = "if the host is meant to have none, restart the agent";
-    if (!link?.up || !hasAddress || !(onlink || (await this.#isOnLink(via, link.index))))
-      return [
-        {
-          code,
-          summary,
-          fix: `bring the uplink up, and add a default route via its current gateway; ${dismissal}`,
-        },
-      ];
-    const options = `${metric === undefined ? "" : ` metric ${metric}`}${onlink ? " onlink" : ""}`;
-    const command = `ip -${family} route replace default ${hop}${options}`;
-    return [
-      { code, summary, fix: `run \`${command}\`, and check the host's network configuration; ${dismissal}` },
+    const isUsable = link?.up && hasAddress && (onlink || (await this.#isOnLink(via, link.index)));
+    const isViaIpv6 = via && familyOf(via) > family;
+    const hop = [
+      ...(via ? ["via", ...(isViaIpv6 ? ["inet6"] : []), via] : []),
+      ...(link ? ["dev", link.name] : []),
     ];
+    const options = [...(metric === undefined ? [] : ["metric", `${metric}`]), ...(onlink ? ["onlink"] : [])];
+    return [{ code: "default-route-lost", facts: { family, hop, options, isUsable } }];
   }
 
   /** Every link has the link-local addresses, so a lookup says nothing about them. */

@@ -8,14 +8,7 @@
  * Cost: one pass over each dump of range-watch.ts. Only a discarding route inside a pool causes more: one pass over the
  * blocks, and one route lookup per check.
  */
-import {
-  type Cidr,
-  cidrContainsCidr,
-  cidrFamily,
-  cidrFirst,
-  cidrFromIp,
-  cidrPrefix,
-} from "../../../base/addr/index.ts";
+import { type Cidr, cidrContainsCidr, cidrFirst, cidrFromIp, cidrPrefix } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { isLearned } from "../../../bgp/index.ts";
 import { chosenRoute, type Kernel, mainTable, type Route } from "../../../kernel/index.ts";
@@ -29,9 +22,7 @@ export interface DiscardingRouteOptions {
   readonly view: () => Pick<FabricView, "pools" | "prefixes">;
 }
 
-interface Suspect extends Problem {
-  readonly to: Cidr;
-}
+type Suspect = Problem<"route-discards"> & { readonly to: Cidr };
 
 export class DiscardingRoutes {
   readonly #options: DiscardingRouteOptions;
@@ -91,13 +82,8 @@ function suspects(
       .map((length) => blocks.get(cidrFromIp(cidrFirst(to), length)))
       .find((each) => each !== undefined);
     if (!block || block.node === self || blocks.has(to)) continue;
-    const command = `ip -${cidrFamily(to)} route del ${type} ${to}${metric === undefined ? "" : ` metric ${metric}`}`;
-    found.push({
-      to,
-      code: "route-discards",
-      summary: `the route "${type} ${to}" of another program discards packets to containers of network ${block.network} on node ${block.node}`,
-      fix: `run \`${command}\`, and let the program that added it, such as fail2ban, ignore the pools of the fabric`,
-    });
+    const { network, node } = block;
+    found.push({ to, code: "route-discards", facts: { type, to, metric, network, node } });
     if (found.length === reportLimits.reportItemsMax) break;
   }
   return found;

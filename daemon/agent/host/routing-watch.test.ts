@@ -4,6 +4,7 @@ import { applyAll, mainTable, type RouteSpec } from "../../../kernel/index.ts";
 import { routeProtocol } from "../../../overlay/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { readFabricView } from "../dataplane/fabric-view.ts";
 import { hostWatchLimits } from "./limits.ts";
 import { RoutingWatch } from "./routing-watch.ts";
@@ -63,7 +64,7 @@ async function start({
     async findingsAfter(ms: number) {
       await watch.findings();
       await clock.advance(ms);
-      return watch.findings();
+      return (await watch.findings()).map(worded);
     },
   };
 }
@@ -144,7 +145,7 @@ describe("another program's route", () => {
     "that discards a part of another node's block is a finding until it is deleted: $to",
     async (foreign, command) => {
       const { watch, change } = await start({ routes: [uplink, uplink6, foreign] });
-      expect(await watch.findings()).toEqual([
+      expect((await watch.findings()).map(worded)).toEqual([
         {
           code: "route-discards",
           summary: expect.stringContaining("network shop on node h2"),

@@ -5,7 +5,7 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { type Problem, traitsOf } from "../../../base/problems/index.ts";
+import { type Advice, traitsOf, wordsOf } from "../../../base/problems/index.ts";
 import { type CheckReport, type HostUses, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { StatusReason } from "../../process/part.ts";
@@ -57,19 +57,20 @@ export class HostWatch {
     if (reason === "report" && isOld && hasProblem) detach("check the host", this.poll());
     // A known problem may have just been fixed.
     if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());
-    const problems = this.#reports
-      .flatMap((report) => report.problems)
-      .map(({ safeFix: _, blockedRanges: __, ...problem }) => problem);
+    const problems = this.#reports.flatMap((report) => report.problems);
     const [first] = problems;
     const details = {
       // A released field.
-      obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })),
+      obstacles: problems.map(wordsOf).map(({ summary, fix: cure }) => ({ summary, cure })),
       unknown: this.#reports.flatMap(({ name: check, reason }) => (reason ? [{ check, reason }] : [])),
       uses: this.#uses(),
     };
     // The fixes are long command lines, which `heddle status` prints above its table.
     if (first)
-      return { ...statusRow("host", problems, { details }), summary: summaryOf(first, problems.length) };
+      return {
+        ...statusRow("host", problems, { details }),
+        summary: summaryOf(wordsOf(first), problems.length),
+      };
     return this.#polledAtMs === undefined
       ? { name: "host", state: "starting", summary: "not checked yet", details }
       : { name: "host", state: "ok", summary: "nothing is in the way", details };
@@ -106,7 +107,7 @@ export class HostWatch {
     if (hadCause && !explainsLoss(this.#reports) && !this.#afterFix) this.#ignoreOldProbes();
     this.#polledAtMs = clock.monotonicMs();
     const problems = this.#reports.flatMap(({ name, problems: found }) =>
-      found.map((problem) => ({ key: `${name} ${problem.fix}`, problem })),
+      found.map(wordsOf).map((problem) => ({ key: `${name} ${problem.fix}`, problem })),
     );
     for (const { key, problem } of problems)
       if (!this.#known.has(key)) log.warn({ cure: problem.fix }, `host: ${problem.summary}`);
@@ -136,6 +137,6 @@ function explainsLoss(reports: readonly CheckReport[]): boolean {
   return reports.some(({ problems }) => problems.some(({ code }) => causes?.includes(code)));
 }
 
-function summaryOf({ summary }: Problem, count: number): string {
+function summaryOf({ summary }: Advice, count: number): string {
   return count === 1 ? summary : `${count} problems, first: ${summary}`;
 }

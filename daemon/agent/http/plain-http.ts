@@ -15,7 +15,7 @@ import {
 } from "../../../api/index.ts";
 import { type Clock, Runner, waitInBackground } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
-import type { Problem } from "../../../base/problems/index.ts";
+import { type Problem, plainHttpFix } from "../../../base/problems/index.ts";
 import { anonymousSecret } from "../../../registry/index.ts";
 import { type HostPort, printHostPort } from "../../process/host-port.ts";
 import type { FurtherListener } from "../../process/http/listen-http.ts";
@@ -25,7 +25,6 @@ import { isLocal, withoutDefaultToken } from "./default-token.ts";
 const retryMs = 2000;
 /** An agent may have to ask its server for the policy. */
 const statusWaitMs = 1000;
-const fix = "set `acl: deny` on the servers, or remove plain-http";
 
 export class PlainHttp implements FurtherListener {
   readonly address: HostPort;
@@ -61,7 +60,7 @@ export class PlainHttp implements FurtherListener {
         return plainText(403, "Permission denied: run `heddle acl bootstrap` on a server's host");
       try {
         if (!(await this.#denies()))
-          return plainText(403, `Permission denied: this address needs ACLs that deny; ${fix}`);
+          return plainText(403, `Permission denied: this address needs ACLs that deny; ${plainHttpFix}`);
       } catch (error) {
         if (!isFabricError(error)) throw error;
         return plainText(500, `No cluster leader: ${error.message}`);
@@ -101,13 +100,11 @@ export class PlainHttp implements FurtherListener {
     const problems: Problem[] = [];
     const code = "configuration-ignored";
     if ((await waitInBackground(this.#clock, statusWaitMs, asking)) === false)
-      problems.push({ code, summary: "clients are refused, because the ACLs do not deny by default", fix });
-    if (this.#failure !== undefined)
-      problems.push({
-        code,
-        summary: `not open: ${messageOf(this.#failure instanceof Error ? this.#failure.cause : this.#failure)}`,
-        fix: "set plain-http to a free port on an address of this host",
-      });
+      problems.push({ code, facts: { kind: "plainHttpRefused" } });
+    if (this.#failure !== undefined) {
+      const error = messageOf(this.#failure instanceof Error ? this.#failure.cause : this.#failure);
+      problems.push({ code, facts: { kind: "plainHttpClosed", error } });
+    }
     return statusRow("plain http", problems, { lead: printHostPort(this.address) });
   }
 

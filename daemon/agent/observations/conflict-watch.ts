@@ -62,13 +62,9 @@ export class ConflictWatch {
             .find(({ fabric }) => fabric?.underlay.includes(address))?.name;
     return (this.#open?.watch.conflicts ?? []).flatMap(({ address, mac }) => {
       const node = ownerOf(address);
-      if (node === undefined) return [];
-      return {
-        code: "address-taken",
-        subject: node,
-        summary: `another machine, with MAC ${mac}, has taken the address ${address} of node ${node}, so packets to that node are lost on and off`,
-        fix: `remove ${address} from the machine with MAC ${mac}, or give node ${node} another address`,
-      };
+      return node === undefined
+        ? []
+        : { code: "address-taken", subject: node, facts: { mac, address, node } };
     });
   }
 

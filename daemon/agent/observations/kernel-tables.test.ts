@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { observationLimits } from "../../process/limits.ts";
 import { NeighbourTables } from "./kernel-tables.ts";
 
@@ -18,10 +19,12 @@ test("a neighbour table is a finding while Linux evicts or refuses entries, not 
   const tables = new NeighbourTables({ read }, clock);
   expect(tables.findings()).toEqual([]);
   table.collections++;
-  expect(tables.findings()).toMatchObject([{ summary: expect.stringContaining("is nearly full") }]);
+  expect(tables.findings().map(worded)).toMatchObject([
+    { summary: expect.stringContaining("is nearly full") },
+  ]);
   table.refusals++;
   const fix = "run `sysctl -w net.ipv4.neigh.default.gc_thresh2=2048 net.ipv4.neigh.default.gc_thresh3=4096`";
-  expect(tables.findings()).toMatchObject([{ summary: expect.stringContaining("is full"), fix }]);
+  expect(tables.findings().map(worded)).toMatchObject([{ summary: expect.stringContaining("is full"), fix }]);
   await clock.advance(observationLimits.tableEventShownMs);
   expect(tables.findings()).toEqual([]);
 });

@@ -16,8 +16,8 @@ type Files = Pick<HostView, "read">;
 const { tableWarningPercent, tableEventShownMs } = observationLimits;
 
 const neighbourTables = [
-  { family: "ipv4", name: "ARP", path: "/proc/net/stat/arp_cache" },
-  { family: "ipv6", name: "IPv6 neighbour", path: "/proc/net/stat/ndisc_cache" },
+  { family: "ipv4", path: "/proc/net/stat/arp_cache" },
+  { family: "ipv6", path: "/proc/net/stat/ndisc_cache" },
 ] as const;
 
 export class NeighbourTables {
@@ -31,7 +31,7 @@ export class NeighbourTables {
   }
 
   findings(): Problem[] {
-    return neighbourTables.flatMap(({ family, name, path }) => {
+    return neighbourTables.flatMap(({ family, path }) => {
       const text = this.#files.read(path);
       const max = Number(this.#files.read(`/proc/sys/net/${family}/neigh/default/gc_thresh3`));
       if (text === undefined || !(max > 0)) return [];
@@ -39,14 +39,7 @@ export class NeighbourTables {
       const evicts = this.#hasRisen(`${family} collections`, sum(column(text, "forced_gc_runs")));
       const [entries = 0] = column(text, "entries");
       if (!isFull && !(evicts && entries * 100 >= max * tableWarningPercent)) return [];
-      const setting = `net.${family}.neigh.default.gc_thresh`;
-      return {
-        code: "neighbours-full",
-        summary: isFull
-          ? `the ${name} table is full (gc_thresh3 is ${max}), so Linux drops packets to further containers and hosts`
-          : `the ${name} table is nearly full (gc_thresh3 is ${max}), and Linux will drop packets when it is full`,
-        fix: `run \`sysctl -w ${setting}2=${2 * max} ${setting}3=${4 * max}\``,
-      };
+      return { code: "neighbours-full", facts: { family, max, isFull } };
     });
   }
 

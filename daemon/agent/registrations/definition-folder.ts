@@ -12,7 +12,7 @@ import { type AgentBackend, type ComponentStatus, locatedError, statusRow } from
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { count, formatDuration } from "../../../base/text/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -111,15 +111,12 @@ export class DefinitionFolder {
     const checks = this.#origins.size - services;
     const counted = `${count(services, "service")} and ${count(checks, "check")} from ${this.#options.folder}`;
     const problems = this.#problems.map(messageOf);
-    const flaws = this.#problems
-      .slice(0, 1)
-      .map((error) =>
-        problemOfFault(
-          "registration-unusable",
-          faultOf(error, `${count(problems.length, "problem")}, first: `),
-          "correct that file",
-        ),
-      );
+    const flaws = this.#problems.slice(0, 1).map(
+      (error): Problem => ({
+        code: "registration-unusable",
+        facts: { kind: "file", total: problems.length, ...faultOf(error) },
+      }),
+    );
     const warnings = warningsOf(this.#files);
     const ok = warnings.length === 0 ? "" : `${count(warnings.length, "warning")}, first: ${warnings[0]}`;
     const details = { folder: this.#options.folder, services, checks, problems, warnings };

@@ -6,9 +6,7 @@
 
 import { type AgentBackend, type ApiHandler, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError, messageOf, prefixed } from "../../../base/errors/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
 import {
   type Check,
   type CheckDefinition,
@@ -191,18 +189,9 @@ function logChecks(state: AgentState, checkLog: CheckLog): () => void {
 function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[] {
   const services = [...unusable.services];
   const checks = [...unusable.checks];
-  const [first, ...more] = [
-    ...services.map((id) => `service ${JSON.stringify(id)}`),
-    ...checks.map((id) => `check ${JSON.stringify(id)}`),
-  ];
-  if (first === undefined) return [];
-  const entries = more.length > 0 ? `${first} and ${more.length} more` : first;
-  const summary = `restore ${entries}: the journal entry is damaged or nested too deeply`;
-  const fix = "register it again or deregister it";
-  return problemRows("registrations", [{ code: "registration-unusable", summary, fix }], {
-    services,
-    checks,
-  });
+  if (services.length + checks.length === 0) return [];
+  const facts = { kind: "journal", services, checks } as const;
+  return problemRows("registrations", [{ code: "registration-unusable", facts }], { services, checks });
 }
 
 /** Nothing unless the last attempt to send the registrations to a server has failed, or the server has left a service out. */
@@ -212,11 +201,8 @@ function syncComponents(
 ): readonly ComponentStatus[] {
   const error = failure ?? refused.values().next().value;
   if (!error) return [];
-  const lead = failure
-    ? "changes to this node's services and checks have not reached the servers"
-    : `the servers refuse ${count(refused.size, "service")} of this node`;
-  const problem = problemOfFault("catalog-not-synced", prefixed(`${lead}: `, error));
-  return problemRows("catalog-sync", [problem], { code: error.code });
+  const facts = { kind: failure ? "unsent" : "refused", services: refused.size, ...faultOf(error) } as const;
+  return problemRows("catalog-sync", [{ code: "catalog-not-synced", facts }], { code: error.code });
 }
 
 function agentBackend(

@@ -10,12 +10,11 @@ import {
   type FabricStatus,
   type RightsSource,
   secretOfRequest,
-  unknownFix,
   withReadableSentences,
 } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { faultOf, isFabricError } from "../../../base/errors/index.ts";
-import { type Problem, problemOfFault, traitsOf } from "../../../base/problems/index.ts";
+import { shown, traitsOf } from "../../../base/problems/index.ts";
 import {
   type AgentTrust,
   type ControlClient,
@@ -24,9 +23,9 @@ import {
 } from "../../../control/index.ts";
 import { allRights } from "../../../registry/index.ts";
 import { headersOf } from "../../process/http/forwarding.ts";
+import { fabricProblem, rowProblem } from "../../process/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { PartsView } from "../../process/part.ts";
-import { rowProblem } from "../../process/status/row-problem.ts";
 import { failingRows } from "../../process/status/row-watch.ts";
 import { withProblems } from "../../process/status/verdict.ts";
 
@@ -88,27 +87,23 @@ function noServer(node: AskingNode): FabricProblem {
   if (error && !isFabricError(error, "CONTROL_UNAVAILABLE") && !isFabricError(error, "CONTROL_TIMEOUT"))
     return noSession(node);
   const { name } = node.client.node;
-  return {
+  const { servers } = node;
+  return fabricProblem({
     code: "not-connected",
+    facts: { kind: "noServer", name, servers },
     kind: "server",
-    subject: node.servers.join(", "),
+    subject: servers.join(", "),
     node: name,
-    summary: `node ${name} reaches no server (${node.servers.join(", ")}), so its names and routes get no updates`,
-    fix: "start a server, or repair the network to it; `heddle status --fabric` on a server's host shows the servers' view",
     ...disconnectedSince(node),
-  };
+  });
 }
 
 function noSession(node: AskingNode): FabricProblem {
   const { name } = node.client.node;
-  const why = faultOf(node.client.state.error ?? "still joining", "not connected: ");
-  const row = {
-    name: "server",
-    ...problemOfFault("not-connected", why, unknownFix),
-    ...disconnectedSince(node),
-  };
-  const problem = rowProblem(row, `node ${name}`, name);
-  return { ...problem, kind: "node", subject: name };
+  const why = faultOf(node.client.state.error ?? "still joining");
+  const problem = shown({ code: "not-connected", facts: { kind: "refused", ...why } });
+  const row = { name: "server", ...problem, ...disconnectedSince(node) };
+  return { ...rowProblem(row, `node ${name}`, name), kind: "node", subject: name };
 }
 
 /** A healthy node replaces its session at times, for example with each new WireGuard key. */
@@ -153,7 +148,7 @@ async function ownView(
     unobserved: [{ subject: `everything except node ${name}`, reason }],
   };
   const all = [...causes, ...problems];
-  const isExplained = ({ code }: Problem) =>
+  const isExplained = ({ code }: FabricProblem) =>
     all.some((other) => traitsOf(code).explainedBy?.includes(other.code));
   return withProblems(
     unknown,

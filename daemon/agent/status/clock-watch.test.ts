@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { ClockWatch } from "./clock-watch.ts";
 
 const hourMs = 3600_000;
@@ -9,16 +10,18 @@ const error = new Error("reach server", { cause });
 test("a node whose clock is behind the time of its last run blames itself for a refused certificate", () => {
   const clock = new ManualClock();
   const watch = new ClockWatch(clock, clock.wallMs() + 2 * hourMs);
-  expect(watch.update({ error })).toMatchObject([{ fix: expect.stringContaining("the clock of this host") }]);
+  expect(watch.update({ error }).map(worded)).toMatchObject([
+    { fix: expect.stringContaining("the clock of this host") },
+  ]);
   expect(watch.update({ error: new Error("no route") })).toEqual([]);
 });
 
 test("a node blames the server for it only if their clocks have agreed before", () => {
   const clock = new ManualClock();
   const watch = new ClockWatch(clock, 0);
-  expect(watch.update({ error })[0]?.fix).toContain("on both machines");
+  expect(watch.update({ error }).map(worded)[0]?.fix).toContain("on both machines");
   expect(watch.update({ server: { name: "s1", clock: { atMs: clock.wallMs(), movedMs: 0 } } })).toEqual([]);
-  expect(watch.update({ error })[0]?.fix).toContain("the clock of the server's host");
+  expect(watch.update({ error }).map(worded)[0]?.fix).toContain("the clock of the server's host");
 });
 
 test("a difference counts when it lasts, and its share then stays the same", async () => {
@@ -30,7 +33,9 @@ test("a difference counts when it lasts, and its share then stays the same", asy
     });
   expect(update(0)).toEqual([]);
   await clock.advance(4000);
-  expect(update(0)[0]?.summary).toMatch(/^the clock of server s1 is .* ahead of that of this host/);
+  expect(update(0).map(worded)[0]?.summary).toMatch(
+    /^the clock of server s1 is .* ahead of that of this host/,
+  );
   const { share } = watch;
   update(30_000);
   expect(watch.share).toBe(share);

@@ -5,13 +5,7 @@
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { observationLimits, reportLimits } from "../../process/limits.ts";
-import {
-  type ClockReading,
-  clockFinding,
-  clockFix,
-  clockReader,
-  type NodeClock,
-} from "../../process/status/clocks.ts";
+import { type ClockReading, clockReader, type NodeClock } from "../../process/status/clocks.ts";
 
 export interface SessionFacts {
   /** The connected server, and its clock if it reports one. */
@@ -48,7 +42,7 @@ export class ClockWatch {
     if (!server) return this.#ofRefusal(error);
     if (!this.#share?.difference) return [];
     const { aheadMs, moved: wrong } = this.#share.difference;
-    return [clockFinding({ node: "this host", server: `server ${server.name}`, aheadMs, wrong })];
+    return [{ code: "clock-differs", facts: { kind: "measured", server: server.name, aheadMs, wrong } }];
   }
 
   #compare(name: string, server: ClockReading): NodeClock {
@@ -88,16 +82,9 @@ export class ClockWatch {
     const isEarly = hasCode(error, "CERT_NOT_YET_VALID");
     if (!isEarly && !hasCode(error, "CERT_HAS_EXPIRED")) return [];
     const hasMoved = !isSmall(this.#read().movedMs - (this.#agreed?.own ?? 0));
-    const own = `the clock of this host is ${isEarly ? "behind" : "ahead"}`;
-    const theirs = `the server's clock is ${isEarly ? "ahead" : "behind"}`;
-    const [cause, machine] =
-      hasMoved || (isEarly && this.#wentBack())
-        ? [own, "this host"]
-        : this.#agreed
-          ? [theirs, "the server's host"]
-          : [`${own} or ${theirs}`, undefined];
-    const effect = `the server's certificate counts as ${isEarly ? "not yet valid" : "expired"} here`;
-    return [{ code: "clock-differs", summary: `${cause}, so ${effect}`, fix: clockFix(machine) }];
+    const isOwn = hasMoved || (isEarly && this.#wentBack());
+    const wrong = isOwn ? "node" : this.#agreed ? "server" : undefined;
+    return [{ code: "clock-differs", facts: { kind: "certificate", isEarly, wrong } }];
   }
 
   #wentBack(): boolean {

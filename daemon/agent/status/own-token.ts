@@ -5,13 +5,7 @@ import { nearEnd } from "../../process/status/near-end.ts";
 
 export function ownTokenProblems(spec: Rights["spec"] | undefined, nowMs: number): Problem[] {
   if (spec?.createdAtMs === undefined || spec.expiresAtMs === undefined) return [];
-  const end = nearEnd({ createdAtMs: spec.createdAtMs, expiresAtMs: spec.expiresAtMs }, nowMs);
-  if (end === undefined) return [];
-  return [
-    {
-      code: "acl-token-expiring",
-      summary: `the agent's ACL token ${spec.accessor} ${end}`,
-      fix: "write a token from `heddle acl token create` without --ttl to its file, --acl-dns-token-file or --acl-token-file, and run `heddle reload`",
-    },
-  ];
+  const leftMs = nearEnd({ createdAtMs: spec.createdAtMs, expiresAtMs: spec.expiresAtMs }, nowMs);
+  if (leftMs === undefined) return [];
+  return [{ code: "acl-token-expiring", facts: { kind: "agent", accessor: spec.accessor, leftMs } }];
 }

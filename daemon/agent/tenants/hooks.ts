@@ -1,6 +1,6 @@
 /** The hook by which parts tell tenants about their problems on this node. */
 import type { ComponentStatus } from "../../../api/index.ts";
-import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
+import type { OwnedProblem, ShownProblem } from "../../../base/problems/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 
 export interface Owners {
@@ -10,7 +10,7 @@ export interface Owners {
     items: readonly Item[],
     ownerOf: (item: Item) => string | undefined,
     examine: (own: readonly Item[], tenant: string) => readonly Pick<ComponentStatus, "problems">[],
-  ): Problem[];
+  ): (ShownProblem & { readonly tenant: string })[];
 }
 
 export interface TenantHooks {

@@ -19,7 +19,7 @@ import {
 import { familyOf, type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { type Fault, faultOf } from "../../../base/errors/index.ts";
-import type { OwnedProblem } from "../../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 import type { EndpointService, PortClaimant, ReservedPorts } from "../../../plugins/index.ts";
@@ -109,15 +109,11 @@ export class NodeContainers implements ServiceContainers {
 
   /** Reports the services that came before the rule, or from a file. Nobody would register those again. */
   components(): readonly ComponentStatus[] {
-    const problems = this.#options.state.services().flatMap((service) => {
+    const problems = this.#options.state.services().flatMap((service): Problem | [] => {
       const { id, address, port } = service;
       const target = isOperators(service) && port > 0 && this.behind(id, address, port);
       if (!target) return [];
-      return {
-        code: "port-published-twice" as const,
-        summary: `service ${JSON.stringify(id)} of the operator has the host's port ${port}, which leads to a container of tenant ${target.tenant}`,
-        fix: "register it again through the API, which gives it to that tenant, or give one of the two another port",
-      };
+      return { code: "port-published-twice", facts: { kind: "service", id, port, tenant: target.tenant } };
     });
     return problemRows("tenant ports", problems.slice(0, problemsShownMax));
   }

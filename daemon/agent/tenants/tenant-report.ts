@@ -7,7 +7,7 @@
 import type { RightsSource } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import type { Fault } from "../../../base/errors/index.ts";
-import type { OwnedProblem } from "../../../base/problems/index.ts";
+import { type Advice, type OwnedProblem, type Problem, wordsOf } from "../../../base/problems/index.ts";
 import { problemsByCode, TenantView, wordsForOwner } from "../../../base/tenancy/index.ts";
 import { compareText } from "../../../base/text/index.ts";
 import type { EndpointService } from "../../../plugins/index.ts";
@@ -85,12 +85,12 @@ export class TenantReport {
   #refused(): OwnedProblem[] {
     const { registrations, dataplane } = this.#options;
     const { tenancy } = dataplane.view;
-    return [...registrations.refused()].flatMap(([id, { summary, fix = "register it again" }]) => {
+    return [...registrations.refused()].flatMap(([id, { summary, fix }]) => {
       const service = registrations.state.service(id);
       const tenant = tenancy.ofName(service?.name ?? "");
       // Any other service is the operator's.
       if (tenant === undefined || tenant !== tenancy.ofAddress(service?.address)) return [];
-      return { tenant, code: "catalog-not-synced", summary, fix };
+      return { tenant, code: "catalog-not-synced", facts: { kind: "service", summary, fix } };
     });
   }
 
@@ -148,10 +148,9 @@ function itemsOf(own: readonly OwnedProblem[]): object[] {
   const itemOf = (problem: OwnedProblem) => {
     const { code, entry } = problem;
     if (entry !== undefined) return { code, names: cut(entry) };
-    return "summary" in problem
-      ? { ...(code && { code }), summary: cut(problem.summary), fix: problem.fix }
-      : [];
+    const { summary, fix } = wordsOf(problem as Problem | Advice);
+    return { ...(code && { code }), summary: cut(summary), fix };
   };
-  const byCode = problemsByCode(own.filter(wordsForOwner)).map((alike) => alike.flatMap(itemOf));
+  const byCode = problemsByCode(own.filter(wordsForOwner)).map((alike) => alike.map(itemOf));
   return [...byCode.flatMap((items) => items.slice(0, 1)), ...byCode.flatMap((items) => items.slice(1))];
 }

@@ -17,6 +17,7 @@ import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { detach, forEachEvent } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { type Problem, wordsOf } from "../../../base/problems/index.ts";
 import { type Address, chosenRoute, type Kernel } from "../../../kernel/index.ts";
 import { underlayLimits } from "../limits.ts";
 import type { Log } from "../log.ts";
@@ -195,17 +196,13 @@ export class NodeUnderlay {
   /** `isAlone` is true if this node works without any other host. */
   component(isAlone: boolean): ComponentStatus {
     const name = "underlay";
-    const shown = this.#addresses.join(", ");
-    const missing = (summary: string) =>
-      statusRow(name, [{ code: "address-missing", summary, fix: "check the host's network configuration" }]);
-    if (isLoopback(this.#addresses[0])) {
-      const summary = "this host has no address yet; other nodes can reach it once it has one";
-      return isAlone ? { name, state: "ok", summary } : missing(summary);
-    }
-    if (this.#lostAtMs === undefined) return { name, state: "ok", summary: shown };
-    return missing(
-      `this host lost the address ${shown}; other nodes cannot reach it until it has an address again`,
-    );
+    const addresses = this.#addresses;
+    const isFirst = isLoopback(addresses[0]);
+    const problem: Problem = { code: "address-missing", facts: { kind: "node", addresses, isFirst } };
+    if (isFirst && isAlone) return { name, state: "ok", summary: wordsOf(problem).summary };
+    return statusRow(name, isFirst || this.#lostAtMs !== undefined ? [problem] : [], {
+      ok: addresses.join(", "),
+    });
   }
 
   async #poll(): Promise<void> {

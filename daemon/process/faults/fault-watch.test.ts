@@ -8,6 +8,11 @@ import { crashLimits } from "../limits.ts";
 import { crashProblem, endedProcesses } from "./crash-problems.ts";
 import { FaultWatch } from "./fault-watch.ts";
 
+const wordsIn = (problem: Problem | undefined) => problem && wordsOf(problem);
+
+import { type Problem, wordsOf } from "../../../base/problems/index.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
+
 const { calmMs, crashMemoryMs } = crashLimits;
 const ignore = () => undefined;
 let runDir: string;
@@ -38,8 +43,8 @@ test("the third crash is a problem, with their number and the last error", () =>
   const third = start();
   expect([third.crashes, third.crashProblem()]).toEqual([2, undefined]);
   third.failed(new RangeError("last\n    at somewhere"));
-  expect(start().crashProblem()?.summary).toMatch(/crashed 3 times .*, last with RangeError: last$/);
-  expect(start().crashProblem()?.summary).toMatch(
+  expect(wordsIn(start().crashProblem())?.summary).toMatch(/crashed 3 times .*, last with RangeError: last$/);
+  expect(wordsIn(start().crashProblem())?.summary).toMatch(
     /4 times .* without an error.* earlier with RangeError: last$/,
   );
 });
@@ -59,7 +64,9 @@ test("a start that is refused in a terminal leaves no file, and hides no crash",
   expect(readdirSync(runDir)).toEqual([]);
   start();
   refuse();
-  expect(endedProcesses(runDir)).toMatchObject([{ summary: expect.stringContaining("crashed 1 time") }]);
+  expect(endedProcesses(runDir).map(worded)).toMatchObject([
+    { summary: expect.stringContaining("crashed 1 time") },
+  ]);
 });
 
 test.each([{ version: "0.0.1" }, { boot: "another" }, { crashesMs: "damaged" }])(
@@ -81,7 +88,10 @@ test("the problem ends after the calm time, and returns with a further crash of 
 });
 
 test("a process that does not run is a problem, unless it was stopped", () => {
-  const summaries = () => endedProcesses(runDir).map(({ summary }) => summary);
+  const summaries = () =>
+    endedProcesses(runDir)
+      .map(worded)
+      .map(({ summary }) => summary);
   start().failedToStart(new FabricError("DNS_LISTEN_FAILED", "listen: the port is in use"));
   expect(summaries()).toEqual(["heddle agent does not run; its start failed: listen: the port is in use"]);
   start();
@@ -99,5 +109,5 @@ test("a defect is a problem for the calm time, or until a restart if it left wor
   expect(watch.defectProblem()).toBeUndefined();
   watch.contained({ ...defect, isUnfinished: true });
   await clock.advance(calmMs);
-  expect(watch.defectProblem()?.fix).toContain("systemctl restart heddle-agent");
+  expect(wordsIn(watch.defectProblem())?.fix).toContain("systemctl restart heddle-agent");
 });

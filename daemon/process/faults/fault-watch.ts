@@ -7,12 +7,11 @@ import { type Defect, onDefect } from "../../../base/defects/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { exitNow } from "../../../base/files/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { formatDuration } from "../../../base/text/index.ts";
 import { crashLimits } from "../limits.ts";
 import type { Log } from "../log.ts";
 import { type Role, runningProcesses } from "../pid-file.ts";
 import { version } from "../version.ts";
-import { crashProblem, restartAdvice } from "./crash-problems.ts";
+import { crashProblem } from "./crash-problems.ts";
 import {
   type CrashRecord,
   readCrashRecord,
@@ -138,18 +137,12 @@ export class FaultWatch {
 
   defectProblem(): Problem | undefined {
     const { role, clock } = this.#options;
-    const report = "report the error with its stack trace from the log";
-    if (this.#unfinished !== undefined) {
-      const summary = `work may be unfinished after an internal error: ${this.#unfinished}`;
-      return { code: "process-defect", summary, fix: `${restartAdvice(role)}, and ${report}` };
-    }
+    if (this.#unfinished !== undefined)
+      return { code: "process-defect", facts: { kind: "unfinished", role, error: this.#unfinished } };
+    const { calmMs } = crashLimits;
     const last = this.#lastDefect;
-    if (!last || clock.monotonicMs() - last.atMs >= crashLimits.calmMs) return undefined;
-    return {
-      code: "process-defect",
-      summary: `a request or a task failed with an internal error: ${last.words}`,
-      fix: `${report}; this problem ends ${formatDuration(crashLimits.calmMs)} after the last one`,
-    };
+    if (!last || clock.monotonicMs() - last.atMs >= calmMs) return undefined;
+    return { code: "process-defect", facts: { kind: "contained", error: last.words, calmMs } };
   }
 
   #save(record: CrashRecord): void {

@@ -68,12 +68,9 @@ export const certificateFilesPart = {
 };
 
 function problemsOf(file: WatchedFile, lifetime: Lifetime | undefined, nowMs: number): Problem[] {
-  const { path, code, isAuthority, needsRestart } = file;
-  const end = lifetime && nearEnd(lifetime, nowMs);
-  if (end === undefined) return [];
-  const change = isAuthority ? "add the next authority to the file" : "replace the file and its key";
-  const fix = needsRestart ? `${change}, and restart the server` : change;
-  return [{ code, summary: `the certificate ${path} ${end}`, fix }];
+  const { code, ...facts } = file;
+  const leftMs = lifetime && nearEnd(lifetime, nowMs);
+  return leftMs === undefined ? [] : [{ code, facts: { ...facts, leftMs } }];
 }
 
 /** Returns undefined if the file cannot be read: its user then keeps the previous certificate too. */

@@ -29,11 +29,7 @@ function watchFiles({ log, teardown }: ProcessContext): OpenPart<undefined> {
     [...failures]
       .filter(([path]) => !existsSync(path))
       .map(
-        ([path, error]): Problem => ({
-          code: "file-gone",
-          summary: `${path} is gone, and cannot be made again: ${error}`,
-          fix: `make ${dirname(path)} a writable directory, and keep the process running until this problem has ended`,
-        }),
+        ([path, error]): Problem => ({ code: "file-gone", facts: { path, directory: dirname(path), error } }),
       );
   return { status: () => problemRows("files", findings()) };
 }

@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { type ComponentStatus, problemRows, type RightsSource, secretOfClient } from "../../../api/index.ts";
 import { type Clock, waitInBackground } from "../../../base/clock/index.ts";
-import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
+import type { OwnedProblem } from "../../../base/problems/index.ts";
 import { limitedClients } from "../../../base/queue/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 
@@ -26,18 +26,16 @@ export async function limitedClientsRows(clock: Clock, rightsOf: RightsSource): 
     return accessor ? `token ${accessor}` : `the token with SHA-256 ${hash("sha256", secret).slice(0, 8)}…`;
   };
   const refusals = Map.groupBy(limitedClients(clock), ({ client }) => client);
-  const problems = await Promise.all(
-    [...refusals].map(
-      async ([client, limits]): Promise<Problem> => ({
-        code: "client-limited",
-        summary: `${await nameOf(client)} exceeds its share of ${limits.map(({ what }) => what).join(" and of ")}, so some are refused`,
-        fix: "stop that client, or let it send fewer at a time",
-      }),
-    ),
+  const named = await Promise.all(
+    [...refusals].map(async ([client, limits]) => ({
+      client: await nameOf(client),
+      limits: limits.map(({ what }) => what),
+    })),
   );
+  named.sort((a, b) => a.client.localeCompare(b.client));
   return problemRows(
     "clients",
-    problems.toSorted((a, b) => a.summary.localeCompare(b.summary)),
+    named.map((facts) => ({ code: "client-limited", facts })),
   );
 }
 

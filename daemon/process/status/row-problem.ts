@@ -1,5 +1,6 @@
-/** Turns a status row of one process into a problem of the fabric. Pure. */
-import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
+/** Makes the problems of the fabric's status: from a problem that this process has found, or from a row of any process. Pure. */
+import type { FabricProblem, ProblemKind, ProblemPlace } from "../../../api/index.ts";
+import { type Problem, shown } from "../../../base/problems/index.ts";
 import type { FailingRow } from "./row-watch.ts";
 
 /** Any other row has the kind `component`, so a new part needs no entry. */
@@ -25,6 +26,11 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
   ["routing", "node"],
   ["clock", "node"],
 ]);
+
+export function fabricProblem(found: Problem & ProblemPlace): FabricProblem {
+  const { facts: _, ...place } = found as ProblemPlace & { readonly facts?: unknown };
+  return { ...place, ...shown(found) };
+}
 
 /** @param where completes "… on", for example `node h1` */
 export function rowProblem(row: FailingRow, where: string, node?: string): FabricProblem {

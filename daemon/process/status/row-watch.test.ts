@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { statusRow } from "../../../api/index.ts";
+import { shownRow } from "../../../api/index.ts";
 import { reportLimits } from "../limits.ts";
 import { failingRowShape, failingRows, RowWatch } from "./row-watch.ts";
 
@@ -8,7 +8,7 @@ const problem = { code: "dns-loop", summary: "x", fix: "y" } as const;
 test("a row counts from its second reading, with the time of the first", () => {
   const watch = new RowWatch();
   const read = (state: "ok" | "degraded", nowMs: number) =>
-    watch.update([statusRow("dns", state === "ok" ? [] : [problem])], nowMs);
+    watch.update([shownRow("dns", state === "ok" ? [] : [problem])], nowMs);
   const lasting = [{ name: "dns", ...problem, sinceMs: 3 }];
   const readings = [
     read("degraded", 1),
@@ -22,7 +22,7 @@ test("a row counts from its second reading, with the time of the first", () => {
 
 test("each problem of a row is reported, and a long one keeps its fix", () => {
   const long = { ...problem, summary: "x".repeat(2 * reportLimits.reportTextMax) };
-  expect(failingRows(statusRow("dns", [problem, long]))).toEqual([
+  expect(failingRows(shownRow("dns", [problem, long]))).toEqual([
     { name: "dns", ...problem },
     { name: "dns", ...problem, summary: `${"x".repeat(reportLimits.reportTextMax)}…` },
   ]);

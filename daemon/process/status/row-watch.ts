@@ -5,7 +5,7 @@
 
 import * as z from "zod";
 import type { ComponentStatus } from "../../../api/index.ts";
-import { type Problem, type ProblemCode, traitsOf } from "../../../base/problems/index.ts";
+import { type ProblemCode, type ShownProblem, shown, traitsOf } from "../../../base/problems/index.ts";
 import { reportLimits } from "../limits.ts";
 
 export const problemShape = z.object({
@@ -17,7 +17,7 @@ export const problemShape = z.object({
 });
 
 /** A problem with the name of its row, as nodes and servers report it. */
-export type FailingRow = Problem & { readonly name: string; readonly sinceMs?: number };
+export type FailingRow = ShownProblem & { readonly name: string; readonly sinceMs?: number };
 
 export const failingRowShape = problemShape.extend({ name: z.string(), sinceMs: z.number().exactOptional() });
 
@@ -37,7 +37,7 @@ export class RowWatch {
       if (sinceMs === undefined) return [];
       const { name, state, summary } = row;
       if (state === "starting" && nowMs - sinceMs >= startingMaxMs)
-        return { name, code: "part-starting", summary, fix: "see the log", sinceMs };
+        return { name, ...shown({ code: "part-starting", facts: { summary } }), sinceMs };
       return failingRows(row).map((each) => ({ ...each, sinceMs }));
     });
   }

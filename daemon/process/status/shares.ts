@@ -4,7 +4,7 @@
  */
 
 import * as z from "zod";
-import { type ComponentStatus, statusRow } from "../../../api/index.ts";
+import { type ComponentStatus, shownRow } from "../../../api/index.ts";
 import { serverPlaceShape } from "../../../control/index.ts";
 import { clockReadingShape } from "./clocks.ts";
 import { failingRowShape, problemShape } from "./row-watch.ts";
@@ -123,7 +123,7 @@ const rowShape = z.object({
 
 /** Returns a row that the server has reported to this agent. */
 export function serversOwnRow(name: string, row: z.infer<typeof rowShape> | undefined): ComponentStatus[] {
-  return row ? [{ ...statusRow(name, row.problems ?? []), summary: row.summary }] : [];
+  return row ? [{ ...shownRow(name, row.problems ?? []), summary: row.summary }] : [];
 }
 
 const directoryShape = z.object({

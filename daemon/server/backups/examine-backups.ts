@@ -1,6 +1,6 @@
 /** Examines the records of backups for the status of the fabric. Pure. */
 import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
-import { ago, formatAge, formatDuration, shellWord } from "../../../base/text/index.ts";
+import { fabricProblem } from "../../process/index.ts";
 import type { BackupRecord } from "./backup-log.ts";
 import { backupLimits } from "./limits.ts";
 
@@ -38,33 +38,12 @@ function problemOf(record: BackupRecord, isExpected: boolean, nowMs: number): Fa
   const state = stateOf(record, nowMs);
   if (!schedule || state === "ok") return undefined;
   const { failure, everyMs, ranAtMs } = schedule;
-  const last = good ? `its last good backup was ${ago(nowMs - good.atMs)}` : "it has made no good backup";
-  const host = isExpected ? server : "a server's host";
-  const ended = `if you have ended these backups, run \`heddle snapshot unwatch ${shellWord(server)}\``;
+  const facts = { server, isExpected, goodAgeMs: good && nowMs - good.atMs };
   const about = { kind: "backup", subject: server } as const;
-  if (failure?.isSaved && state === "failed")
-    return {
-      code: "backup-command-failed",
-      ...about,
-      summary: `the backup-command of ${server} has failed, so its last backup may exist only there`,
-      output: failure.message,
-      fix: `correct the command in /etc/heddle/heddle.yaml or its destination, then run \`systemctl start heddle-backup\` or your own backup job on ${host}`,
-      sinceMs: failure.sinceMs,
-    };
-  if (failure && state === "failed")
-    return {
-      code: "backup-failed",
-      ...about,
-      summary: `the backup on ${server} has failed; ${last}`,
-      output: failure.message,
-      fix: `correct the cause, then run \`systemctl start heddle-backup\` or your own backup job on ${host}; ${ended}`,
-      sinceMs: failure.sinceMs,
-    };
-  return {
-    code: "backup-overdue",
-    ...about,
-    summary: `${server} has reported no backup for ${formatAge(nowMs - ranAtMs)}, but one is due every ${formatDuration(everyMs)}; ${last}`,
-    fix: `run \`systemctl enable --now heddle-backup.timer\` and \`systemctl start heddle-backup\` on ${host}, or repair your own backup job; ${ended}`,
-    sinceMs: overdueAtMs(schedule),
-  };
+  if (failure && state === "failed") {
+    const code = failure.isSaved ? "backup-command-failed" : "backup-failed";
+    return fabricProblem({ code, facts, ...about, output: failure.message, sinceMs: failure.sinceMs });
+  }
+  const overdue = { ...facts, everyMs, ageMs: nowMs - ranAtMs };
+  return fabricProblem({ code: "backup-overdue", facts: overdue, ...about, sinceMs: overdueAtMs(schedule) });
 }

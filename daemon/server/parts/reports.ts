@@ -1,7 +1,6 @@
 /** The parts that only report, on several other parts. */
 import { statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { ago } from "../../../base/text/index.ts";
 import { serverReleaseComponents } from "../releases.ts";
 import { serverMetrics } from "../server-meter.ts";
 import { serverPart } from "../server-part.ts";
@@ -19,12 +18,8 @@ export const overviewPart = serverPart({
       status: () => {
         const { following, lastContactMs } = api.registry.status();
         const engine = storage.location.spec;
-        const lost: Problem = {
-          code: "store-lost",
-          summary: `${engine}: last contact ${ago(lastContactMs)}; only reads with --stale or ?stale work`,
-          fix: "check the store and the network to it",
-        };
-        const problems = following ? (storage.writes.components()[0]?.problems ?? []) : [lost];
+        const lost: Problem = { code: "store-lost", facts: { kind: "own", engine, lastContactMs } };
+        const problems = following ? storage.writes.problems() : [lost];
         // With several servers, one reclaims blocks and ends sessions.
         return [statusRow("store", problems, { ok: engine, details: { reclaims: singletons.working } })];
       },

@@ -3,7 +3,7 @@
 import { statusRow } from "../../../api/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count, formatNumber } from "../../../base/text/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { isEphemeral } from "../../../control/index.ts";
 import { ipamKeys, PoolAuthority } from "../../../ipam/index.ts";
 import {
@@ -39,18 +39,6 @@ export const storePart = serverPart({
 });
 
 export const descriptorsPart = serverPart({ name: "descriptors", open: openDescriptorWatch });
-
-const unreadable = (records: number): Problem => ({
-  code: "store-damaged",
-  summary: `${count(records, "record")} of the store cannot be read`,
-  fix: "install the same release on all servers, or restore a backup",
-});
-
-const full = (limit: number): Problem => ({
-  code: "watchers-refused",
-  summary: `the server holds its maximum of ${formatNumber(limit)} blocking queries, and refuses further ones of the clients that have most`,
-  fix: "raise limits.blocking-queries in the configuration file, and restart the server",
-});
 
 /** A fabric that has an invalid name already must still start, and reports it. @throws DAEMON_OPTION_INVALID */
 async function assertMayFound(store: Store, datacenter: string): Promise<void> {
@@ -95,10 +83,10 @@ export const registryPart = serverPart({
       },
       status: (reason) => {
         const { nodes, checks, keys, damaged, waiters } = registry.status();
-        const problems = [
-          ...(damaged > 0 ? [unreadable(damaged)] : []),
-          ...(waiters >= waitersLimit ? [full(waitersLimit)] : []),
-        ];
+        const problems: Problem[] =
+          damaged > 0 ? [{ code: "store-damaged", facts: { records: damaged } }] : [];
+        if (waiters >= waitersLimit)
+          problems.push({ code: "watchers-refused", facts: { kind: "server", max: waitersLimit } });
         if (reason === "report" && problems.length === 0) return [];
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.
         const services = registry.serviceNames().size;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { templateProblems, templatesOf, tokenProblems } from "./tokens.ts";
 
 const dayMs = 24 * 3600_000;
@@ -19,7 +20,9 @@ test.each([
   ["with a tenth of its uses", token(365, { uses: 1e6, usesLeft: 1e5 }), 1, "has 100,000 uses left"],
   ["with the last of ten uses", token(365, { uses: 10, usesLeft: 1 }), 1, undefined],
 ])("the warning for an ephemeral token %s", (_, record, days, end) => {
-  const summaries = tokenProblems(record, days * dayMs).map(({ summary }) => summary);
+  const summaries = tokenProblems(record, days * dayMs)
+    .map(worded)
+    .map(({ summary }) => summary);
   expect(summaries).toEqual(end ? [`the token t1 of ephemeral nodes ${end}`] : []);
 });
 

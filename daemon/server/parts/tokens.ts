@@ -4,7 +4,7 @@
  */
 import { problemRows, type ServerList } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count, parseJson } from "../../../base/text/index.ts";
+import { parseJson } from "../../../base/text/index.ts";
 import {
   addressesOfServer,
   ephemeralTokensPrefix,
@@ -15,7 +15,6 @@ import { PrefixMirror } from "../../../store/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import { nearEnd } from "../../process/status/near-end.ts";
 import { serverPart } from "../server-part.ts";
-import { templateRenewal } from "../template-renewal.ts";
 import { storePart } from "./state.ts";
 import { serverWatchPart } from "./watch.ts";
 
@@ -79,8 +78,7 @@ export function templatesOf(
 export function templateProblems(template: Template): Problem[] {
   if (template.servers?.length !== 0) return [];
   const { token: subject, tenant } = template;
-  const summary = `no server has an address in the join line of token ${subject}, so its machines cannot join`;
-  return [{ code: "join-token-serverless", subject, tenant, summary, fix: templateRenewal(template) }];
+  return [{ code: "join-token-serverless", subject, tenant, facts: template }];
 }
 
 /** A token with a short lifetime or few uses was meant to end, and is no problem. */
@@ -89,19 +87,10 @@ export function tokenProblems(token: TokenRecord, nowMs: number): Problem[] {
   const { templateTokenMinMs, templateTokenUsesMin } = fabricStatusLimits;
   if (expiresAtMs - createdAtMs < templateTokenMinMs) return [];
   const isNearlyUsed = uses >= templateTokenUsesMin && usesLeft <= uses / 6;
-  const byClock = nearEnd(token, nowMs);
-  const end = byClock ?? (isNearlyUsed ? `has ${count(usesLeft, "use")} left` : undefined);
-  if (end === undefined) return [];
-  // A token works again when a wrong clock is corrected, but not after its removal.
-  const condition = byClock ? "if this server's clock is right, " : "";
-  return [
-    {
-      code: "join-token-expiring",
-      subject: id,
-      // Only the operator can remove a token that has ended.
-      tenant: nowMs < expiresAtMs && usesLeft > 0 ? token.tenant : undefined,
-      summary: `the token ${id} of ephemeral nodes ${end}`,
-      fix: condition + templateRenewal({ ...token, token: id }),
-    },
-  ];
+  const leftMs = nearEnd(token, nowMs);
+  if (leftMs === undefined && !isNearlyUsed) return [];
+  // Only the operator can remove a token that has ended.
+  const tenant = nowMs < expiresAtMs && usesLeft > 0 ? token.tenant : undefined;
+  const facts = { token: id, tenant: token.tenant, leftMs, usesLeft };
+  return [{ code: "join-token-expiring", subject: id, tenant, facts }];
 }

@@ -4,7 +4,6 @@
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 
 const key = "trust/intended-servers";
@@ -32,16 +31,10 @@ export class IntendedServers {
 
   /** `servers` includes those that are down, because each of them is a problem of its own. */
   problems(servers: number): Problem[] {
-    const lacking = this.count - servers;
-    if (lacking <= 0) return [];
-    const effect = servers < 3 ? ", so the loss of one can stop all writes" : "";
-    return [
-      {
-        code: "servers-too-few",
-        summary: `the fabric has only ${servers} of its ${this.count} servers${effect}`,
-        fix: `add ${count(lacking, "server")} with \`heddle token create --role server${lacking > 1 ? ` --uses ${lacking}` : ""}\`; if fewer are intended, run \`heddle server expect ${servers}\``,
-      },
-    ];
+    const intended = this.count;
+    return servers < intended
+      ? [{ code: "servers-too-few", facts: { kind: "count", servers, intended } }]
+      : [];
   }
 
   close(): void {

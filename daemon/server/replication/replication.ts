@@ -8,6 +8,7 @@ import { every } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { wordsOf } from "../../../base/problems/index.ts";
 import { splitHostPort } from "../../../control/index.ts";
 import type { Store, StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
@@ -118,7 +119,7 @@ export class Replication {
     if (!member) return open();
     const { clock, onStoreMissing } = this.#context;
     const why = () =>
-      member.problems()[0] ?? { summary: "etcd has no quorum", fix: "start the other servers" };
+      wordsOf(member.problems()[0] ?? { summary: "etcd has no quorum", fix: "start the other servers" });
     const refuseIfRemoved = () => {
       if (!member.isRemoved) return;
       onStoreMissing?.(why);
@@ -178,7 +179,7 @@ export class Replication {
     const endMs = clock.monotonicMs() + quorumWaitMs;
     for (; !address.isPresent; await clock.sleep(retryMs)) {
       const { missingAddress } = await import("./member/address-problems.ts");
-      const why = missingAddress(address.ip, address.fixedBy);
+      const why = wordsOf(missingAddress(address.ip, address.fixedBy));
       onStoreMissing?.(() => why);
       if (clock.monotonicMs() > endMs)
         throw new FabricError("ETCD_CANNOT_LISTEN", `start etcd: ${why.summary}`, { fix: why.fix });

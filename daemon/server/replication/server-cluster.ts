@@ -8,7 +8,7 @@ import type { ClusterBackend, ServerList } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { describeProblem, type Problem } from "../../../base/problems/index.ts";
-import { count, shellWord } from "../../../base/text/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { Onsets } from "../reports/onsets.ts";
 import type { ServerWatch } from "../reports/server-watch.ts";
 import type { ServerStore } from "../server-store.ts";
@@ -104,12 +104,7 @@ export class ServerCluster implements ClusterBackend {
     this.#withoutServer.update(names, nowMs);
     return names
       .filter((name) => nowMs - (this.#withoutServer.of(name).sinceMs ?? nowMs) >= serverStartMs)
-      .map((subject) => ({
-        code: "server-unstarted",
-        subject,
-        summary: `the etcd of ${subject} runs, but its server has never started`,
-        fix: `read its log, and start it again; to give up that join, run \`heddle down --purge\` there and \`heddle forget ${shellWord(subject)}\` here`,
-      }));
+      .map((name) => ({ code: "server-unstarted", subject: name, facts: { name } }));
   }
 
   async expect(servers: number): Promise<void> {

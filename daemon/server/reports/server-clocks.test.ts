@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { ServerClocks } from "./server-clocks.ts";
 
 const hourMs = 3600_000;
@@ -39,7 +40,7 @@ function fabric(aheadMs: readonly number[]) {
         await server.clock.advance(2000);
         if (!server.isCutOff) server.mirror.records = new Map(stored);
         await server.clocks.update(server, servers);
-        for (const { summary, fix } of server.clocks.problems) shown.set(summary, fix);
+        for (const { summary, fix } of server.clocks.problems.map(worded)) shown.set(summary, fix);
       }
     return [...shown].map(([summary, fix]) => ({ summary, fix }));
   };

@@ -10,11 +10,10 @@
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
 import type { ServerRecord } from "../../../registry/index.ts";
 import type { PrefixMirror } from "../../../store/index.ts";
 import { observationLimits } from "../../process/limits.ts";
-import { type ClockReading, clockFinding, clockReader } from "../../process/status/clocks.ts";
+import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
 import { readReport } from "../../process/status/shares.ts";
 
 export const serverClocksPrefix = "reports/clocks/";
@@ -94,14 +93,13 @@ export class ServerClocks {
     const hasMoved = isLarge(this.#read().movedMs);
     const isKnown = differing.length > agreeing || hasMoved !== first.hasMoved;
     if (isKnown && differing.length === agreeing && !hasMoved) return [];
-    const names = someOf(differing.map(({ name }) => name).toSorted());
+    const others = { role: "server", names: differing.map(({ name }) => name).toSorted() } as const;
+    const clocks = { others, server: self.name, aheadMs: -first.aheadMs };
     return [
-      clockFinding({
-        node: `${differing.length > 1 ? "servers" : "server"} ${names}`,
-        server: `server ${self.name}`,
-        aheadMs: -first.aheadMs,
-        wrong: isKnown ? "server" : undefined,
-      }),
+      {
+        code: "clock-differs",
+        facts: { kind: "measured", ...clocks, wrong: isKnown ? "server" : undefined },
+      },
     ];
   }
 

@@ -7,8 +7,7 @@
 import * as z from "zod";
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
-import type { Problem } from "../../../base/problems/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { type Problem, wordsOf } from "../../../base/problems/index.ts";
 import { previousCapabilities } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
@@ -95,19 +94,16 @@ export class ServerWatch {
     const servers = this.roster.list();
     const present = servers.filter((server) => server.state === "present").length;
     const having = (wanted: string) => members.filter((member) => member.state === wanted).length;
-    const counts = [
-      state === "lost" ? "servers unknown" : `${present} of ${count(servers.length, "server")}`,
-      `${having("answering")} of ${count(members.length, `${engine} member`)}`,
-      ...(having("unobserved") > 0 ? [`${having("unobserved")} not observed`] : []),
-    ].join(", ");
-    const reduced: Problem = {
-      code: "redundancy-reduced",
-      summary: counts,
-      fix: "see `heddle status --fabric`",
+    const known = state === "lost" ? undefined : servers.length;
+    const ofStore = {
+      engine,
+      members: members.length,
+      answering: having("answering"),
+      unasked: having("unobserved"),
     };
-    return statusRow("redundancy", state === "ok" && present === servers.length ? [] : [reduced], {
-      ok: counts,
-    });
+    const reduced: Problem = { code: "redundancy-reduced", facts: { present, servers: known, ...ofStore } };
+    const isWhole = state === "ok" && present === servers.length;
+    return statusRow("redundancy", isWhole ? [] : [reduced], { ok: wordsOf(reduced).summary });
   }
 
   close(): void {

@@ -1,11 +1,11 @@
 /** Which nodes announce each public address, according to their reports, and the row `public addresses`. Pure. */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { compareIp, familyOf, type Ip } from "../../../base/addr/index.ts";
-import { describeFault, type Fault, faultOfMessage, prefixed } from "../../../base/errors/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
-import { count, shownName } from "../../../base/text/index.ts";
+import { describeFault, type Fault, faultOfMessage } from "../../../base/errors/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { type Announced, publicAddressesRow } from "../../../daemon/process/index.ts";
 import { serviceOfOwner } from "../../../registry/index.ts";
+import { type AddressFault, addressFault } from "../declared.ts";
 import type { PublicAddressShape } from "./routes.ts";
 
 export interface AnnouncementFacts {
@@ -93,30 +93,22 @@ export function publicAddressesComponent({
   refusals,
   exhausted,
 }: RowFacts): ComponentStatus {
-  const [first, ...more] = [
-    ...addresses.flatMap(({ address, owner, announcers, problem, fix }) => {
-      const state = announcers.length === 0 ? "is not announced" : "is in conflict";
-      return problem && isLasting(address)
-        ? [faultOfMessage({ message: `${address} of ${shownName(owner)} ${state}: ${problem}`, fix })]
-        : [];
-    }),
-    ...[...refusals].map(([owner, reason]) =>
-      prefixed(`${shownName(owner)} is refused an address: `, reason),
+  const faults: AddressFault[] = [
+    ...addresses.flatMap(({ address, owner, announcers, problem: message, fix }) =>
+      message && isLasting(address)
+        ? { address, owner, isAnnounced: announcers.length > 0, ...faultOfMessage({ message, fix }) }
+        : [],
     ),
+    ...[...refusals].map(([owner, { summary, fix }]) => ({ owner, summary, fix })),
   ];
+  const [first] = faults;
   const announced = addresses.filter(({ announcers }) => announcers.length > 0).length;
   const counts = [
     `${announced} of ${count(addresses.length, "address")} announced`,
     ...exhausted.map((family) => `the IPv${family} range is exhausted`),
   ].join("; ");
-  const others = more.length > 0 ? `first of ${more.length + 1} problems: ` : "";
   if (first === undefined) return statusRow(publicAddressesRow, [], { ok: counts });
-  const problem = problemOfFault(
-    "public-address-failing",
-    prefixed(others, first),
-    "see `heddle service ls`",
-  );
-  return statusRow(publicAddressesRow, [problem], {
-    details: { problems: [first, ...more].map(describeFault) },
-  });
+  const facts = { kind: "first", first, total: faults.length } as const;
+  const details = { problems: faults.map(addressFault).map(describeFault) };
+  return statusRow(publicAddressesRow, [{ code: "public-address-failing", facts }], { details });
 }

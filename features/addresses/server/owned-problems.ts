@@ -1,7 +1,6 @@
 /** The problems of public addresses, by owner. The causes can name other owners, so a tenant learns only the kind. */
-import { askOperator, type OwnedProblem } from "../../../base/problems/index.ts";
+import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
 import type { TenantScope } from "../../../base/tenancy/index.ts";
-import { shownName } from "../../../base/text/index.ts";
 import type { ServerWatch } from "../../../daemon/server/index.ts";
 import {
   asksForPublicAddress,
@@ -42,19 +41,14 @@ export function ownedProblems(
       const isRefused =
         book.refusals.has(owner) || (isFailingElsewhere && !book.owners(owner).includes(owner));
       const isCritical = critical.some(({ serviceName }) => serviceName === service);
-      const refused = {
-        summary: `service ${shownName(service)} is refused a public address`,
-        fix: "check the quota below, and whether the service asks for a fixed address; otherwise ask the operator",
-      };
       const silent = addresses
         .filter((each) => each.owner === owner && (each.announcers.length > 0 || !isCritical))
-        .map(({ address, announcers }) => ({
-          summary: `the public address ${address} of service ${shownName(service)} is ${announcers.length > 0 ? "in conflict with another host" : "not announced"}`,
-          fix:
-            announcers.length > 0 ? askOperator : `start a healthy instance; if there is one, ${askOperator}`,
-        }));
-      const facts = { code, tenant: tenant.name, mentions: [{ service }] } as const;
-      return [...(isRefused ? [refused] : []), ...silent].map((words) => ({ ...facts, ...words }));
+        .map(
+          ({ address, announcers }) =>
+            ({ kind: "ownSilent", service, address, isAnnounced: announcers.length > 0 }) as const,
+        );
+      const found = [...(isRefused ? [{ kind: "ownRefused", service } as const] : []), ...silent];
+      return found.map((facts): Problem => ({ code, facts, tenant: tenant.name, mentions: [{ service }] }));
     });
   });
 }

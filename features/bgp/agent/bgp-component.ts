@@ -3,7 +3,7 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
 import { faultOfMessage } from "../../../base/errors/index.ts";
-import { describeProblem, type Problem, problemOfFault } from "../../../base/problems/index.ts";
+import { describeProblem, type Problem, wordsOf } from "../../../base/problems/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { bgpLimits, carries, familyProblem, type SpeakerStatus, sessionProblem } from "../../../bgp/index.ts";
 import type { ShownSession } from "../../../daemon/agent/index.ts";
@@ -44,25 +44,21 @@ export function bgpComponent(status: SpeakerStatus, own: OwnPrefixes): Component
   const faults = [
     ...judged.flatMap(({ fault }) => fault ?? []),
     ...familyFaults,
-    ...unresolved.slice(0, 1).map(
-      ({ to, peer }): Problem => ({
-        code: "bgp-routes-ignored",
-        summary: `${peer}: the next hop of ${to} is unreachable`,
-        fix: "add a route to it, or let the peer announce another one",
-      }),
-    ),
+    ...unresolved
+      .slice(0, 1)
+      .map((route): Problem => ({ code: "bgp-routes-ignored", facts: { kind: "unresolved", ...route } })),
   ];
   const [fault] = faults;
   const listed = [...unresolved, ...ignored.filter(({ reason }) => reason !== "unresolved")];
-  const problems =
+  const problems: Problem[] =
     problem === undefined
       ? faults.slice(0, 1)
-      : [problemOfFault("bgp-failing", faultOfMessage({ message: problem, fix }))];
+      : [{ code: "bgp-failing", facts: faultOfMessage({ message: problem, fix }) }];
   return statusRow("bgp", problems, {
     ...(problem === undefined && { lead: counts }),
     details: {
       sessions: judged.map(
-        ({ session, fault }): ShownSession => ({ ...session, ...(fault && { fix: fault.fix }) }),
+        ({ session, fault }): ShownSession => ({ ...session, ...(fault && { fix: wordsOf(fault).fix }) }),
       ),
       announced,
       ...(unannounced.length > 0 && { unannounced }),

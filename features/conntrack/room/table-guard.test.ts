@@ -1,8 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { wordsOf } from "../../../base/problems/index.ts";
 import type { Address, Flow } from "../../../kernel/index.ts";
 import type { FabricNetwork } from "../../../overlay/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import type { ConnectionKind, KindSources } from "./connection-kinds.ts";
 import { conntrackFinding } from "./problems.ts";
 import { TableGuard } from "./table-guard.ts";
@@ -115,7 +117,7 @@ test("the network with the most entries is refused at 85%, and released below 75
   const { after, guard } = await guarded({ b: 20 });
   expect(await after({ a: 62 })).toEqual([]);
   expect(await after({ a: 66 })).toEqual(["a"]);
-  expect(guard.problems()).toMatchObject([
+  expect(guard.problems().map(worded)).toMatchObject([
     { summary: expect.stringContaining("network a fills"), fix: expect.stringContaining("at 10.0.0.1 ") },
   ]);
   expect(await after({ a: 56 })).toEqual(["a"]);
@@ -235,8 +237,12 @@ test("a tenant learns only of its own network, and nothing about the table", asy
   await after({});
   expect(guard.tenantProblems()).toEqual([]);
   await after({ t1: 14 });
-  expect(guard.tenantProblems()).toMatchObject([{ tenant: "t", summary: expect.stringContaining("t1") }]);
-  expect(JSON.stringify(guard.tenantProblems())).not.toMatch(/00000|network a|sysctl/);
+  expect(guard.tenantProblems().map(worded)).toMatchObject([
+    { tenant: "t", summary: expect.stringContaining("t1") },
+  ]);
+  expect(JSON.stringify(guard.tenantProblems().map((each) => [each, wordsOf(each)]))).not.toMatch(
+    /00000|network a|sysctl/,
+  );
 });
 
 test.each([

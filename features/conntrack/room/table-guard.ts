@@ -6,7 +6,7 @@
  * also list the first entries of the table. Linux lists them in the order of a keyed hash, so these are a fair sample.
  */
 import { type Clock, Runner } from "../../../base/clock/index.ts";
-import type { Advice, Problem } from "../../../base/problems/index.ts";
+import { type Advice, type Problem, wordsOf } from "../../../base/problems/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import type { CrowdedTable } from "../kernel/index.ts";
@@ -14,13 +14,7 @@ import { ConnectionKinds, type KindSources } from "./connection-kinds.ts";
 import { type Crowding, headroom, isCrowded, judged, type TableUse, uncrowded } from "./crowding.ts";
 import { holdersOf, type SampledHolder } from "./holders.ts";
 import { conntrackLimits } from "./limits.ts";
-import {
-  adviceForTenant,
-  conntrackFinding,
-  type Refusal,
-  refusalProblem,
-  type TableSize,
-} from "./problems.ts";
+import { conntrackFinding, type Refusal, type TableSize } from "./problems.ts";
 
 const intervalMs = 1000;
 const shortestIntervalMs = 50;
@@ -70,7 +64,7 @@ export class TableGuard {
 
   problems(): Problem[] {
     const size = this.#options.size();
-    const refusals = this.#refused.map((refusal) => refusalProblem(refusal, size.max));
+    const refusals = this.#refused.map((refusal) => this.#problemOf(refusal));
     const finding = conntrackFinding(size);
     const isExplained = finding?.code === "conntrack-filling" && refusals.length > 0;
     return finding && !isExplained ? [...refusals, finding] : refusals;
@@ -81,16 +75,20 @@ export class TableGuard {
     const id = this.#kinds?.of(client, server)?.id;
     const refusal = this.#refused.find((each) => each.id === id);
     if (!refusal) return undefined;
-    if (!tenantOwns) return refusalProblem(refusal, this.#options.size().max);
-    return tenantOwns(refusal.network) ? adviceForTenant(refusal) : undefined;
+    if (tenantOwns?.(refusal.network) === false) return undefined;
+    return wordsOf(this.#problemOf(refusal, tenantOwns !== undefined));
   }
 
-  tenantProblems() {
-    return this.#refused.flatMap((refusal) =>
-      refusal.tenant === undefined
-        ? []
-        : { tenant: refusal.tenant, code: "conntrack-refusing" as const, ...adviceForTenant(refusal) },
-    );
+  tenantProblems(): Problem[] {
+    const owned = this.#refused.filter(({ tenant }) => tenant !== undefined);
+    return owned.map((refusal) => ({ ...this.#problemOf(refusal, true), tenant: refusal.tenant }));
+  }
+
+  /** A tenant learns nothing about the size of the table or its other users. */
+  #problemOf(refusal: Refusal, isForTenant = false): Problem {
+    const code = "conntrack-refusing";
+    if (isForTenant) return { code, facts: { kind: "own", ...refusal } };
+    return { code, facts: { kind: "node", ...refusal, max: this.#options.size().max } };
   }
 
   get refusedNetworks(): ReadonlySet<string> {

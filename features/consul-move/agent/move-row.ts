@@ -1,7 +1,7 @@
 /** The row `consul` of `heddle status`: the side that is the authority, and the next step. Pure. */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Fault } from "../../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../../base/problems/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import { isHeld, type Stage } from "../messages.ts";
 
 export interface MoveFacts {
@@ -45,30 +45,8 @@ export function moveRow(facts: MoveFacts): ComponentStatus {
 
 function problemsOf({ stage, isOverdue, isAhead, failure, obstacles }: MoveFacts): Problem[] {
   const code = "consul-move-stuck";
-  if (isAhead) {
-    const summary =
-      "the servers know an earlier stage of the move, as after a restore, and may refuse writes";
-    return [
-      {
-        code,
-        summary,
-        fix: "run `heddle consul switch --dry-run` on a server, which records the hosts' stage",
-      },
-    ];
-  }
-  if (isHeld(stage) && isOverdue) {
-    const summary = "no server has told this host the decision, so its requests fail";
-    return [{ code, summary, fix: "restore its connection to the servers, and their quorum" }];
-  }
-  if (failure) return [problemOfFault(code, failure)];
-  const [first, ...more] = obstacles;
-  if (first === undefined) return [];
-  const summary = `${more.length > 0 ? "some registrations" : "a registration"} of Consul cannot be copied: ${first}`;
-  return [
-    {
-      code: "consul-copy-incomplete",
-      summary,
-      fix: "`heddle consul import --dry-run` on a server lists all",
-    },
-  ];
+  if (isAhead) return [{ code, facts: { kind: "ahead" } }];
+  if (isHeld(stage) && isOverdue) return [{ code, facts: { kind: "undecided" } }];
+  if (failure) return [{ code, facts: { kind: "failed", summary: failure.summary, fix: failure.fix } }];
+  return obstacles.length > 0 ? [{ code: "consul-copy-incomplete", facts: { obstacles } }] : [];
 }

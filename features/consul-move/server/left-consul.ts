@@ -5,7 +5,6 @@
  */
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
 import { markOf, readAllKeys, readKeysIndex, readSessions } from "./consul-keys.ts";
 import { memberStatus, readMembers } from "./consul-members.ts";
@@ -28,12 +27,7 @@ export class LeftConsul {
   problems(mark: KeysMark | undefined): readonly Problem[] {
     const ofKeys = mark && this.#examined?.mark.index === mark.index ? this.#examined.problems : [];
     if (this.#strangers.length === 0) return ofKeys;
-    const ofHosts: Problem = {
-      code: "consul-used-after-switch",
-      summary: `Consul runs without Heddle on ${someOf(this.#strangers)}, so the clients there get outdated data`,
-      fix: "run `heddle join --beside-consul` there, or stop Consul there",
-    };
-    return [...ofKeys, ofHosts];
+    return [...ofKeys, { code: "consul-used-after-switch", facts: { hosts: this.#strangers } }];
   }
 
   /** Finds the members of Consul that are no nodes of the fabric. Without an answer there are none, because Consul is stopped at some time. */
@@ -67,12 +61,7 @@ export class LeftConsul {
     const written = found.keys.flatMap(({ key, modifyIndex, lockIndex, session }) =>
       modifyIndex > mark.index && (lockIndex === 0 || session) ? key : [],
     );
-    const what = written.length > 0 ? `written ${someOf(written)}` : "deleted a key";
-    const problem: Problem = {
-      code: "consul-written-after-switch",
-      summary: `a client has ${what} in Consul since the switch, past the agents of Heddle; that change is not in Heddle`,
-      fix: "let that client use a host that runs Heddle, repeat its change there, and stop Consul",
-    };
+    const problem: Problem = { code: "consul-written-after-switch", facts: { written } };
     const isWritten = written.length > 0 || markOf(found).neverLocked !== mark.neverLocked;
     this.#examined = { mark, index: found.index, problems: isWritten ? [problem] : [] };
   }

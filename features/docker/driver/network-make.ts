@@ -16,8 +16,7 @@ import {
 } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
-import { someOf } from "../../../base/text/index.ts";
-import { shellLine } from "../../../host/index.ts";
+import { shellLine, someOf } from "../../../base/text/index.ts";
 import { isLeftOver, markOf } from "../../../plugins/index.ts";
 import { isSwarmId } from "../engine/network.ts";
 import {

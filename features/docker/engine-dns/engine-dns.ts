@@ -118,11 +118,7 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       // The row `docker differences` reports the others, which no other resolver would help.
       const withIpv4 = containers.filter((each) => !isIpv6Only(each));
       const { finding, note } = otherResolvers(withIpv4, resolver, spansHosts);
-      if (finding || cutOff)
-        return problemRows("docker dns", [
-          ...(finding ? [{ code: "docker-other-resolver" as const, ...finding }] : []),
-          ...(cutOff ? [{ code: "docker-dns-unreachable" as const, ...cutOff }] : []),
-        ]);
+      if (finding || cutOff) return problemRows("docker dns", [finding ?? [], cutOff ?? []].flat());
       const musl = resolver === "heddle" && furtherServersNote(containers, servers, defaultBridgeId);
       const summary = [note, musl].filter(Boolean).join(". Also, ");
       return summary ? [{ name: "docker dns", state: "ok", summary }] : [];

@@ -12,8 +12,8 @@ import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import { backoffMs, type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { faultOf, isFabricError } from "../../../base/errors/index.ts";
-import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
-import { count, shellWord, someOf } from "../../../base/text/index.ts";
+import { type OwnedProblem, type Problem, wordsOf } from "../../../base/problems/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
@@ -281,7 +281,7 @@ export class ManagedNetworks {
   }
 
   #note(outcome: Outcome): void {
-    const summariesOf = ({ problems }: Outcome) => new Set(problems.map(({ summary }) => summary));
+    const summariesOf = ({ problems }: Outcome) => new Set(problems.map((each) => wordsOf(each).summary));
     if (!isDeepStrictEqual(summariesOf(outcome), summariesOf(this.#outcome)))
       this.#reportedAtMs =
         this.#options.clock.monotonicMs() + reportDelayMs(outcome.problems.length > 0 ? 2 : 1);
@@ -371,7 +371,12 @@ export class ManagedNetworks {
     const { signal } = this.#ending;
     const refusals: Problem[] = [];
     const lacking = [...plan.lacking];
-    const attempt = async (verb: string, network: string, fix: string, step: () => Promise<unknown>) => {
+    const attempt = async (
+      verb: string,
+      network: string,
+      part: "local" | "swarm" | "plugin",
+      step: () => Promise<unknown>,
+    ) => {
       if (this.#runner.isClosed) return;
       try {
         await step();
@@ -380,19 +385,21 @@ export class ManagedNetworks {
         this.#hasMissedEngine ||= isFabricError(error, "DOCKER_ENGINE_UNREACHABLE");
         const { summary } = faultOf(error);
         if (this.#desired().some((each) => each.name === network)) lacking.push(network);
-        refusals.push({ code: "docker-network-refused", summary: `${verb} "${network}": ${summary}`, fix });
+        refusals.push({
+          code: "docker-network-refused",
+          facts: { verb, network, part, error: summary },
+        });
       }
     };
     for (const { id, name: network = id } of plan.remove)
-      await attempt("remove", network, "restart Docker; the agent keeps trying", async () => {
+      await attempt("remove", network, "local", async () => {
         await engine.change("DELETE", `/networks/${id}`, undefined, signal);
         this.#created.delete(network);
       });
     const isBlocked = (network: string) =>
       refusals.length > 0 && plan.remove.some((old) => old.name === network);
     for (const network of plan.create.filter((each) => !isBlocked(each.name))) {
-      const fix = `remove that cause, or run \`heddle network update ${shellWord(network.name)} --no-docker\`; the agent keeps trying`;
-      await attempt("create", network.name, fix, async () => {
+      await attempt("create", network.name, "local", async () => {
         const answer = await engine.change("POST", "/networks/create", creationBody(network), signal);
         this.#created.set(network.name, String(answer["Id"]));
       });
@@ -402,10 +409,7 @@ export class ManagedNetworks {
       const [verb, object] =
         "name" in step ? [step.kind, step.name] : [pluginVerbs[step.kind], swarmDriverName];
       const refusalsBefore = refusals.length;
-      // Swarm names only the ID of a task, also for a single container.
-      const fix =
-        step.kind === "remove" ? "remove that network's containers on all nodes" : "remove that cause";
-      await attempt(verb, object, `${fix}; the agent keeps trying`, () => swarm.take(step, signal));
+      await attempt(verb, object, "name" in step ? "swarm" : "plugin", () => swarm.take(step, signal));
       if (refusals.length === refusalsBefore) stepsTaken++;
       else if (step.kind === "remove" && step.isOptional) refusals.pop();
       // The further steps need the plugin.

@@ -9,7 +9,7 @@
  */
 import { type Cidr, cidrFamily, cidrOverlaps, type Family } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { shellWord, someOf } from "../../../base/text/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { driverName } from "../driver/docker-driver.ts";
 import { createOption, networkOption } from "../driver/network-options.ts";
@@ -20,6 +20,7 @@ import type { EngineNetwork } from "../engine/network.ts";
 export const managedLabel = "heddle.managed";
 /** The first major version that creates a network without IPv4. */
 const ipv6OnlySince = 28;
+const code = "docker-network-missing";
 
 export interface DesiredNetwork {
   readonly name: string;
@@ -90,10 +91,10 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
     isPostponed: false,
   };
   /** Plans the removal if it is safe now, and returns true then. */
-  const retire = (network: EngineNetwork, onUsed: (containers: string) => void) => {
+  const retire = (network: EngineNetwork, onUsed: (containers: readonly string[]) => void) => {
     const users = containersIn(network, observed.containers).map(({ name }) => name);
     if (!observed.isCurrent) plan.isPostponed = true;
-    else if (users.length > 0) onUsed(someOf(users.sort()));
+    else if (users.length > 0) onUsed(users.sort());
     else plan.remove.push(network);
     return plan.remove.includes(network);
   };
@@ -110,12 +111,14 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
     const isUsable = ({ id }: EngineNetwork) => observed.fabricNetworkOf(id) === name;
     const [own] = present.filter(isManaged);
     const other = present.find((each) => !isManaged(each) && !isUsable(each));
-    if (other) plan.problems.push(nameProblem(other));
+    if (other) plan.problems.push({ code, facts: { kind: "nameTaken", name, isOfSwarm: other.isOfSwarm } });
     else if (present.length === 0) create(wanted);
     else if (own && (!isUsable(own) || !fits(own, wanted))) {
-      if (retire(own, (users) => plan.problems.push(outdatedProblem(name, users)))) create(wanted);
+      if (retire(own, (users) => plan.problems.push({ code, facts: { kind: "outdated", name, users } })))
+        create(wanted);
     } else if (own && lacksFamily(own, wanted)) {
-      const remark = (users: string) => `${name} gets its new address family after the removal of ${users}`;
+      const remark = (users: readonly string[]) =>
+        `${name} gets its new address family after the removal of ${someOf(users)}`;
       if (retire(own, (users) => plan.remarks.push(remark(users)))) create(wanted);
     }
     if (plan.problems.length > problemsBefore) plan.lacking.push(name);
@@ -124,7 +127,7 @@ export function planNetworks(desired: readonly DesiredNetwork[], observed: Obser
   for (const network of observed.networks.filter(isManaged)) {
     const { name = "" } = network;
     if (!names.has(name) && observed.ownNames.includes(name))
-      retire(network, (users) => plan.remarks.push(`${name} stays until the removal of ${users}`));
+      retire(network, (users) => plan.remarks.push(`${name} stays until the removal of ${someOf(users)}`));
   }
   return plan;
 }
@@ -148,36 +151,10 @@ export function lacksFamily({ subnets = [] }: EngineNetwork, wanted: DesiredNetw
   return wanted.subnets.some((cidr) => !hasFamily(subnets, cidrFamily(cidr)));
 }
 
-const code = "docker-network-missing";
-
-function nameProblem({ name = "", isOfSwarm }: EngineNetwork): Problem {
-  return {
-    code,
-    summary: `Docker has another network named "${name}", whose containers are not in Heddle's network of that name`,
-    fix: isOfSwarm
-      ? `run \`heddle network update ${shellWord(name)} --no-docker\`, and create a network with another name`
-      : `disconnect or remove its containers, and run \`docker network rm ${shellWord(name)}\``,
-  };
-}
-
-function outdatedProblem(name: string, users: string): Problem {
-  return {
-    code,
-    summary: `the Docker network "${name}" is left from an earlier network or an earlier installation, and has containers: ${users}`,
-    fix: "remove these containers with `docker rm -f`; the agent then replaces the network",
-  };
-}
-
 function versionProblem({ name, subnets }: DesiredNetwork, { dockerVersion }: Observed): Problem | undefined {
   const isOld = Number.parseInt(dockerVersion, 10) < ipv6OnlySince;
   if (hasFamily(subnets, 4) || (subnets.length > 0 && !isOld)) return undefined;
-  const lack =
-    subnets.length > 0 ? `Docker needs one before version ${ipv6OnlySince}` : "this kernel has no IPv6";
-  return {
-    code,
-    summary: `network "${name}" is not in Docker, because it has no IPv4 pool, and ${lack}`,
-    fix: `add one with \`heddle network update ${shellWord(name)} --pool CIDR\``,
-  };
+  return { code, facts: { kind: "noIpv4", name, since: subnets.length > 0 ? ipv6OnlySince : undefined } };
 }
 
 /** Docker compares only the subnets of one IPAM driver, so it would accept the overlap. */
@@ -187,16 +164,7 @@ export function overlapProblem(
 ): Problem | undefined {
   for (const other of networks.filter(({ ipamDriver }) => ipamDriver !== driverName)) {
     const clash = other.subnets?.find((cidr) => subnets.some((own) => cidrOverlaps(own, cidr)));
-    if (!clash) continue;
-    return {
-      code: "docker-subnet-taken",
-      summary: `network "${name}" is not in Docker, because it overlaps ${clash} of the Docker network "${other.name}"`,
-      fix: other.isDefaultBridge
-        ? "move Docker's default bridge with `bip` in /etc/docker/daemon.json, and restart Docker"
-        : other.isOfSwarm
-          ? `create a network with another pool, because "${other.name}" belongs to the Swarm`
-          : `disconnect or remove that network's containers, and run \`docker network rm ${shellWord(other.name ?? other.id)}\``,
-    };
+    if (clash) return { code: "docker-subnet-taken", facts: { name, clash, other } };
   }
   return undefined;
 }

@@ -3,7 +3,6 @@
  * They remember its ID, so they cannot start in the network of the same name that the agent has created since. Pure.
  */
 import type { Problem } from "../../../base/problems/index.ts";
-import { shellWord, someOf } from "../../../base/text/index.ts";
 import type { ListedContainer } from "../engine/listed-container.ts";
 import type { EngineNetwork } from "../engine/network.ts";
 
@@ -20,10 +19,6 @@ export function strandedProblems(
       );
     const names = containers.filter(isStranded).map((each) => each.name);
     if (names.length === 0) return [];
-    return {
-      code: "docker-network-missing" as const,
-      summary: `stopped containers cannot start, because their Docker network "${name}" was removed and created again: ${someOf(names.toSorted())}`,
-      fix: `remove or recreate them, as with \`docker compose up -d --force-recreate\`; a container without aliases only needs \`docker network connect ${shellWord(name)} CONTAINER\``,
-    };
+    return { code: "docker-network-missing", facts: { kind: "stranded", name, names: names.toSorted() } };
   });
 }

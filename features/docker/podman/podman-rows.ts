@@ -1,12 +1,12 @@
 /** The row `podman` of the status: what the containers of podman's netavark backend lack, and why. Pure. */
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
-import { faultOfMessage } from "../../../base/errors/index.ts";
-import { type OwnedProblem, type Problem, problemOfFault } from "../../../base/problems/index.ts";
-import { count, shellWord, someOf } from "../../../base/text/index.ts";
+import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
 import { type AttachRequest, containerName } from "../../../plugins/index.ts";
 import type { NetworkPolicy } from "../../../policy/index.ts";
+import { containerProblem } from "../problems.ts";
 import type { Registrar } from "../registrar/registrar.ts";
 
 const problemsPerKindMax = 3;
@@ -54,13 +54,13 @@ export function podmanTenantProblems(owners: Owners, facts: PodmanFacts): OwnedP
 }
 
 /** Returns a problem per key, for the containers that have it. */
-function grouped(
+function grouped<Key extends string>(
   requests: readonly AttachRequest[],
-  keyOf: (request: AttachRequest) => string | false | undefined,
-  problemOf: (names: string, key: string) => Problem,
+  keyOf: (request: AttachRequest) => Key | false | undefined,
+  problemOf: (names: readonly string[], key: Key) => Problem,
 ): Problem[] {
   return [...Map.groupBy(requests, keyOf)].flatMap(([key, group]) =>
-    key ? problemOf(someOf([...new Set(group.map(containerName))].sort()), key) : [],
+    key ? problemOf([...new Set(group.map(containerName))].sort(), key) : [],
   );
 }
 
@@ -71,92 +71,51 @@ function labelProblems({ requests, policies }: PodmanFacts): Problem[] {
     ...grouped(
       requests,
       ({ podman }) => !podman && "earlier",
-      (names) => ({
-        code,
-        summary: `policies ignore the labels of ${names}, which started under an earlier release of Heddle`,
-        fix: "restart these containers",
-      }),
+      (names, kind) => ({ code, facts: { kind, names } }),
     ),
     ...grouped(
       requests,
       ({ podman }) => !podman?.labels && podman?.failure,
-      (names, failure) => ({
-        code,
-        summary: `podman did not report the labels of ${names} (${JSON.stringify(failure)}), so policies that select by labels close them`,
-        fix: "restart these containers; if that does not help, give their labels as in `--network NAME:app=web`, or with the CNI backend as in `CNI_ARGS=app=web podman …`",
-      }),
+      (names, failure) => ({ code, facts: { kind: "failed", names, failure } }),
     ),
   ];
 }
 
 function serviceProblems({ requests, policies, services, registrar }: PodmanFacts): Problem[] {
   if (!registrar) return [];
-  if (registrar.engine === "connected")
-    return registrar.problems.map(({ container, problem, fix }) =>
-      problemOfFault(
-        "registration-unusable",
-        faultOfMessage({ message: `${container}: ${problem}`, fix }),
-        "correct that container",
-      ),
-    );
-  const socketProblem = (effect: string): Problem => ({
-    code: "podman-socket-missing",
-    summary: `podman's socket does not respond, so ${effect}`,
-    fix: "run `systemctl enable --now podman.socket`",
-  });
+  if (registrar.engine === "connected") return registrar.problems.map(containerProblem);
+  const code = "podman-socket-missing";
   const found = grouped(
     requests,
     ({ podman, network }) =>
       podman?.asksForService
-        ? "Heddle cannot register the services of"
-        : podman?.isPod &&
-          policies.some((policy) => policy.network === network) &&
-          "policies miss the labels of the containers in",
-    (names, effect) => socketProblem(`${effect} ${names}`),
+        ? "services"
+        : podman?.isPod && policies.some((policy) => policy.network === network) && "labels",
+    (names, loss) => ({ code, facts: { loss, names } }),
   );
-  return found.length === 0 && services > 0 ? [socketProblem("its services may be outdated")] : found;
+  return found.length === 0 && services > 0 ? [{ code, facts: { loss: "updates", names: [] } }] : found;
 }
 
 function nameProblems({ requests, ipv6Only }: PodmanFacts): Problem[] {
   const code = "podman-names";
-  const beside = (upstream: "other" | "none", fix: (network: string) => string) =>
+  const beside = (upstream: "other" | "none") =>
     grouped(
       requests,
       ({ podman }) => podman?.aardvark?.upstream === upstream && podman.aardvark.network,
-      (names, network) => ({
-        code,
-        summary: `names of Heddle or of podman's network ${network} do not resolve in ${names}, because each has its own name server`,
-        fix: fix(network),
-      }),
+      (names, network) => ({ code, facts: { kind: "beside", names, network, upstream, dns: gateway4 } }),
     );
   return [
     ...grouped(
       requests,
       ({ containerId }) => ipv6Only?.has(containerId) && "ipv6",
-      (names) => ({
-        code,
-        summary: `no name resolves in ${names}, because Heddle's name server needs IPv4`,
-        fix: "add an IPv4 pool with `heddle network update NAME --pool CIDR`, and restart these containers",
-      }),
+      (names, kind) => ({ code, facts: { kind, names } }),
     ),
-    ...beside(
-      "other",
-      (network) =>
-        `make Heddle the only upstream with \`podman network update --dns-add ${shellWord(gateway4)} ${shellWord(network)}\`, and restart these containers`,
-    ),
-    ...beside(
-      "none",
-      (network) =>
-        `recreate ${network} with --disable-dns, or as a network of Heddle with --policy internal, which has names`,
-    ),
+    ...beside("other"),
+    ...beside("none"),
     ...grouped(
       requests,
       ({ podman }) => podman?.ownDns !== undefined && "own",
-      (names) => ({
-        code,
-        summary: `Heddle's names do not resolve together with the --dns servers of ${names}`,
-        fix: "recreate these containers without --dns, and give those servers to the agent as `forward` or `upstream`",
-      }),
+      (names, kind) => ({ code, facts: { kind, names } }),
     ),
   ];
 }

@@ -4,8 +4,7 @@
  *
  * Docker shows no ports for a container of a network plugin, so the Docker provider finds none either.
  */
-import type { Advice } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { isIgnored, readFields } from "./fields.ts";
 import { allServicesHave, isRouted, portSetting, urlSetting } from "./traefik-labels.ts";
@@ -13,26 +12,22 @@ import { allServicesHave, isRouted, portSetting, urlSetting } from "./traefik-la
 export function unroutedContainers(
   containers: readonly ContainerFacts[],
   copiesTraefikLabels: boolean,
-): Advice | undefined {
+): Problem<"traefik-labels-unused"> | undefined {
   const routed = containers.filter((each) => each.attachments.length > 0 && isRouted(each));
-  const named = (some: readonly ContainerFacts[]) => someOf(some.map(({ name }) => name).sort());
-  if (containers.some(readsDocker)) {
-    const portless = routed.filter((each) => !allServicesHave(each, portSetting, urlSetting));
-    if (portless.length === 0) return undefined;
-    return {
-      summary: `Traefik's Docker provider finds no port in Heddle's networks, and skips ${named(portless)}`,
-      fix: `add the label traefik.http.services.NAME.${portSetting}`,
-    };
-  }
+  const problem = (kind: "portless" | "hidden", some: readonly ContainerFacts[]) => {
+    const facts = { kind, names: some.map(({ name }) => name).sort(), portSetting };
+    return some.length > 0 ? ({ code: "traefik-labels-unused", facts } as const) : undefined;
+  };
+  if (containers.some(readsDocker))
+    return problem(
+      "portless",
+      routed.filter((each) => !allServicesHave(each, portSetting, urlSetting)),
+    );
   if (copiesTraefikLabels) return undefined;
   const hidden = routed.filter(
     ({ labels, environment }) => !isIgnored(readFields(labels, environment).common),
   );
-  if (hidden.length === 0) return undefined;
-  return {
-    summary: `Traefik's labels of ${named(hidden)} are not in the catalog, so Traefik answers 404`,
-    fix: "add `docker-tags: traefik` to /etc/heddle/heddle.yaml and restart Heddle; if Traefik reads this engine itself, add the label heddle.ignore=true",
-  };
+  return problem("hidden", hidden);
 }
 
 /** A provider that only a file configures is guessed from the network, because the catalog is on the host's loopback. */

@@ -13,7 +13,7 @@
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
-import type { Advice } from "../../../base/problems/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import { networksChanged } from "../engine/event.ts";
 import type { CheckAccess } from "./check-scope.ts";
@@ -97,7 +97,7 @@ export interface RegistrarStatus {
   }[];
   readonly problemCount: number;
   /** Containers of fabric networks whose labels no Traefik can use. */
-  readonly unrouted: Advice | undefined;
+  readonly unrouted: Problem | undefined;
   /** Containers with a service whose metadata comes from their variables. */
   readonly withPublicVariables: readonly string[];
   /** Names the containers with settings that do not count; "" if there are none. */
@@ -174,18 +174,15 @@ export class Registrar {
   }
 
   /** Returns the problems of the containers of tenants. */
-  tenantProblems() {
+  tenantProblems(): Problem[] {
     const tenancy = this.#options.known?.().tenancy;
     return [...this.#state.containers.values()].flatMap(({ facts, problems }) => {
       const [tenant, another] = facts && problems.length > 0 ? tenantsOf(facts, tenancy) : [];
       if (!facts || !tenant || another) return [];
-      return problems.map(({ summary, fix = "correct that container" }) => ({
+      return problems.map(({ summary, fix }) => ({
         tenant,
-        code: "registration-unusable" as const,
-        summary: summary.includes(`container ${facts.name}`)
-          ? summary
-          : `container ${facts.name}: ${summary}`,
-        fix,
+        code: "registration-unusable",
+        facts: { kind: "ownContainer", name: facts.name, summary, fix },
       }));
     });
   }

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { describeFault } from "../../../base/errors/index.ts";
+import { wordsOf } from "../../../base/problems/index.ts";
 import { unroutedContainers } from "./docker-provider.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { planContainer } from "./plan.ts";
@@ -259,7 +260,8 @@ test.each([
   ],
 ])("labels that nobody can use are reported beside %s", (_title, proxy, copiesLabels, fix) => {
   const containers = [container(enabled), container({}, { image: "traefik:v3", ...proxy })];
-  expect(unroutedContainers(containers, copiesLabels)?.fix).toEqual(fix && expect.stringContaining(fix));
+  const problem = unroutedContainers(containers, copiesLabels);
+  expect(problem && wordsOf(problem).fix).toEqual(fix && expect.stringContaining(fix));
 });
 
 test("all tasks of a Swarm's service define the same routers, which Traefik would otherwise drop", () => {

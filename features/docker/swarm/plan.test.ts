@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
+import { shown } from "../../../base/problems/index.ts";
 import { tenantLabel } from "../../../base/tenancy/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
@@ -44,7 +45,11 @@ function plan(desired: readonly (typeof shop)[], observed: Partial<SwarmObserved
     ownConfigs: [shop.config],
     ...observed,
   });
-  return { ...rest, steps: steps.map((step) => ("name" in step ? `${step.kind} ${step.name}` : step.kind)) };
+  return {
+    ...rest,
+    problems: rest.problems.map(shown),
+    steps: steps.map((step) => ("name" in step ? `${step.kind} ${step.name}` : step.kind)),
+  };
 }
 
 describe("planSwarm()", () => {

@@ -13,7 +13,7 @@
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
-import { shellWord, someOf } from "../../../base/text/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { markOption, networkOption } from "../driver/network-options.ts";
@@ -67,7 +67,10 @@ export interface SwarmPlan extends Pick<NetworkPlan, "problems" | "lacking" | "r
 /** Docker 29 lists a configuration-only network without its subnets, so this label has them too. Released. */
 const subnetsLabel = "heddle.subnets";
 
-const code = "docker-network-missing";
+const missing = (facts: Problem<"docker-network-missing">["facts"]): Problem => ({
+  code: "docker-network-missing",
+  facts,
+});
 
 /**
  * A Swarm's network outlives its tasks, and finds its configuration by name. So that of a tenant has the time of the network's
@@ -111,8 +114,9 @@ export function chooseLocal(
     const exists = networks.some((each) => each.name === name && isManaged(each));
     if (taken?.config !== undefined) {
       if (!isForSwarm) choice.remarks.push(`${name} becomes a local network when the Swarm's is gone`);
-    } else if (taken) lack(takenProblem(taken, "docker"));
-    else if (swarm?.networks.kind === "silent" && !exists) lack(silentProblem(name, swarm.networks.reason));
+    } else if (taken) lack(missing({ kind: "swarmHas", ...taken, setting: "docker" }));
+    else if (swarm?.networks.kind === "silent" && !exists)
+      lack(missing({ kind: "silent", name, reason: swarm.networks.reason }));
     // A node may not know that its Swarm has the network, so it only keeps a local one that it has.
     else if (!isForSwarm || !swarm || (exists && waitsForLeader(swarm))) choice.desired.push(wanted);
   }
@@ -163,16 +167,17 @@ function reporting(plan: SwarmPlan, { name }: SwarmDesire, decide: () => Problem
 function planConfig(plan: SwarmPlan, wanted: SwarmDesire, observed: SwarmObserved): Problem | undefined {
   const { name, config } = wanted;
   const present = observed.networks.find((each) => each.name === config);
-  if (present && !isOwnConfig(present)) return localProblem(name, config);
+  if (present && !isOwnConfig(present)) return missing({ kind: "local", name, local: config });
   if (present) {
     const subnets = (present.labels?.[subnetsLabel] ?? "").split(",") as Cidr[];
     const isOutdated = subnets.some((cidr) => !wanted.subnets.includes(cidr));
     if (!isOutdated && !lacksFamily({ ...present, subnets }, wanted)) return undefined;
     const users = runningIn(name, observed);
-    if (users && isOutdated) return earlierProblem(name, `containers: ${users}`);
-    if (users) plan.remarks.push(`${name} gets its new address family after the end of ${users}`);
+    const isUsed = users.length > 0;
+    if (isUsed && isOutdated) return missing({ kind: "earlier", name, of: "containers", users });
+    if (isUsed) plan.remarks.push(`${name} gets its new address family after the end of ${someOf(users)}`);
     else if (!observed.isCurrent) plan.isPostponed = true;
-    if (users || !observed.isCurrent) return undefined;
+    if (isUsed || !observed.isCurrent) return undefined;
     plan.steps.push({ kind: "remove", name: config, id: present.id });
   }
   const problem = overlapProblem(wanted, observed);
@@ -188,13 +193,16 @@ function planNetwork(plan: SwarmPlan, wanted: SwarmDesire, observed: SwarmObserv
   const { name, config, isInternal } = wanted;
   const { swarm } = observed;
   const present = networkNamed(swarm, name);
-  if (present && present.config === undefined) return takenProblem(present, "swarm");
+  if (present && present.config === undefined)
+    return missing({ kind: "swarmHas", ...present, setting: "swarm" });
   const hasLocal = observed.networks.some((each) => each.name === name && !each.isOfSwarm);
-  if (hasLocal && (present || (swarm && !waitsForLeader(swarm)))) return localProblem(name, name);
-  if (swarm?.networks.kind === "unmanaged") return unmanagedProblem(name);
+  if (hasLocal && (present || (swarm && !waitsForLeader(swarm))))
+    return missing({ kind: "local", name, local: name });
+  if (swarm?.networks.kind === "unmanaged") return missing({ kind: "unmanaged", name });
   if (swarm?.networks.kind === "forbidden") return undefined;
   if (present?.config === config && present.isInternal === isInternal) return undefined;
-  if (present?.services.length) return earlierProblem(name, `services: ${someOf(present.services)}`);
+  if (present?.services.length)
+    return missing({ kind: "earlier", name, of: "services", users: present.services });
   if (swarm?.networks.kind === "silent") plan.remarks.push(`no manager answers (${swarm.networks.reason})`);
   else if (swarm?.role !== "leader") plan.remarks.push(`${name} waits for the Swarm's leader`);
   else if (present && !observed.isCurrent) plan.isPostponed = true;
@@ -252,51 +260,10 @@ function networkNamed(swarm: SwarmState | undefined, name: string): SwarmNetwork
     : undefined;
 }
 
-/** Returns the names of the running containers, in words; "" if there are none. */
-function runningIn(name: string, { networks, containers }: SwarmObserved): string {
+function runningIn(name: string, { networks, containers }: SwarmObserved): readonly string[] {
   const running = containers.filter(({ isRunning }) => isRunning);
   const users = networks.flatMap((each) =>
     each.name === name && each.isOfSwarm ? containersIn(each, running) : [],
   );
-  return someOf(users.map((each) => each.name).sort());
-}
-
-function takenProblem({ name, driver }: SwarmNetwork, setting: "docker" | "swarm"): Problem {
-  return {
-    code,
-    summary: `network "${name}" is not in Docker, because this host's Swarm has a network of that name, of the driver ${driver}`,
-    fix: `run \`heddle network update ${shellWord(name)} --no-${setting}\`, and create a network with another name`,
-  };
-}
-
-function silentProblem(name: string, reason: string): Problem {
-  return {
-    code,
-    summary: `network "${name}" is not in Docker, because no manager tells whether the Swarm has that name (${reason})`,
-    fix: "start Docker and Heddle on the Swarm's managers; the agent keeps asking",
-  };
-}
-
-function unmanagedProblem(name: string): Problem {
-  return {
-    code,
-    summary: `network "${name}" is not in this host's Swarm, because none of its managers runs Heddle`,
-    fix: "run `heddle join` on every manager, or `docker swarm leave` here if the managers have left this Swarm",
-  };
-}
-
-function localProblem(name: string, local: string): Problem {
-  return {
-    code,
-    summary: `Swarm's tasks cannot use network "${name}" on this host, because Docker has a local network named "${local}"`,
-    fix: `remove its containers, and run \`docker network rm ${shellWord(local)}\` unless the agent does`,
-  };
-}
-
-function earlierProblem(name: string, users: string): Problem {
-  return {
-    code,
-    summary: `the Swarm's network "${name}" is left from an earlier network, and has ${users}`,
-    fix: "remove its services with `docker service rm`, and its other containers; the agent then replaces the network",
-  };
+  return users.map((each) => each.name).sort();
 }

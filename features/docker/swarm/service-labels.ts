@@ -1,6 +1,5 @@
 /** Finds the labels of Swarm's services that have no effect in Heddle's networks. Pure. */
 import type { Problem } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import type { LabelledService } from "./engine-swarm.ts";
 
@@ -15,23 +14,15 @@ type Network = Pick<SwarmNetwork, "id" | "name" | "config">;
 export function labelProblems(services: readonly LabelledService[], networks: readonly Network[]): Problem[] {
   const own = networks.filter(({ config }) => config !== undefined);
   const namesOf = (isFaulty: (service: LabelledService) => boolean) =>
-    someOf([...new Set(services.filter(isFaulty).map(({ name }) => name))].sort());
+    [...new Set(services.filter(isFaulty).map(({ name }) => name))].sort();
   // Swarm does not pass the labels of a service on to its containers.
   const unregistered = namesOf((each) => serviceLabel in each.labels && !each.containerLabels[serviceLabel]);
   const unrouted = namesOf((each) => isUnrouted(each, own));
   const problems: Problem[] = [];
-  if (unregistered)
-    problems.push({
-      code: "configuration-ignored",
-      summary: `the label ${serviceLabel} of Swarm's services registers nothing, because their containers lack it: ${unregistered}`,
-      fix: "set Heddle's labels with `docker service update --container-label-add`, or in a stack file under `labels` instead of `deploy.labels`",
-    });
-  if (unrouted)
-    problems.push({
-      code: "traefik-labels-unused",
-      summary: `Traefik's Swarm provider cannot route to services, because Swarm does not know their addresses in Heddle's networks: ${unrouted}`,
-      fix: "keep an overlay between them and Traefik, or make Traefik's labels those of the containers and use `--docker-tags traefik`",
-    });
+  if (unregistered.length > 0)
+    problems.push({ code: "configuration-ignored", facts: { kind: "swarmLabel", names: unregistered } });
+  if (unrouted.length > 0)
+    problems.push({ code: "traefik-labels-unused", facts: { kind: "swarm", names: unrouted } });
   return problems;
 }
 

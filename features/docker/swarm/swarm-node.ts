@@ -5,7 +5,6 @@
  * the setting `swarm`. A worker asks a manager once per set of names, and again only while its plan is not settled.
  */
 import type { Problem } from "../../../base/problems/index.ts";
-import { someOf } from "../../../base/text/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
 import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import {
@@ -145,12 +144,6 @@ export class SwarmNode {
       .filter(({ nodeId }) => nowMs - (before.get(nodeId) ?? nowMs) >= swarmLimits.announcementMs)
       .map(({ hostname }) => hostname);
     if (names.length === 0) return [];
-    return [
-      {
-        code: "docker-network-missing",
-        summary: `Swarm starts no task in Heddle's networks while a manager without the plugin leads it: ${someOf(names.sort())}`,
-        fix: "run `heddle join` on every manager",
-      },
-    ];
+    return [{ code: "docker-network-missing", facts: { kind: "managers", names: names.sort() } }];
   }
 }

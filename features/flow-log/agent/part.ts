@@ -76,13 +76,9 @@ export const flowLogPart = agentPart({
       if (listenProblem !== undefined) listen();
       const cause =
         listenProblem ?? (dataplane.reconciler.recordingProblem ?? policies.recordingProblem)?.message;
-      const fix = `run \`modprobe -a nfnetlink_log nft_log nft_limit\`, and keep other programs off nflog group ${refusalLogGroup}`;
-      if (!cause) return undefined;
-      return {
-        code: "flow-log-failing",
-        summary: `refused packets are not recorded: ${cause.split("\n")[0]}`,
-        fix,
-      };
+      return cause
+        ? { code: "flow-log-failing", facts: { error: cause, group: refusalLogGroup } }
+        : undefined;
     };
     const options: FlowLogOptions = {
       node: self.name,

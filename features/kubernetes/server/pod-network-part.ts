@@ -1,7 +1,6 @@
 /** The part that creates the network of `--pod-pool`. */
 import { problemRows } from "../../../api/index.ts";
 import { describeFault } from "../../../base/errors/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
 import { poolsPart, serverPart, storePart } from "../../../daemon/server/index.ts";
 
 export const podNetworkPart = serverPart({
@@ -13,6 +12,6 @@ export const podNetworkPart = serverPart({
     const fault = await ensurePodNetwork({ store, pools, desired, log });
     if (fault === undefined) return {};
     log.warn({}, describeFault(fault));
-    return { status: () => problemRows("pod network", [problemOfFault("pod-network-refused", fault)]) };
+    return { status: () => problemRows("pod network", [{ code: "pod-network-refused", facts: fault }]) };
   },
 });

@@ -4,7 +4,7 @@ import type { MonitorOptions, PathMonitor } from "./path-monitor.ts";
 
 export type { LostProbe } from "./container-probes.ts";
 export type { ContainerFindings, ContainerWatch } from "./container-watch.ts";
-export { type FailingPath, failingPath } from "./failing-path.ts";
+export { type FailingPath, failingPath, pathProblem } from "./failing-path.ts";
 export { monitorLimits } from "./limits.ts";
 export type { MonitoredFabric, MonitoredPath } from "./monitored-paths.ts";
 export type { PathMonitor, PathObservation } from "./path-monitor.ts";

@@ -1,22 +1,22 @@
 /** Describes a gateway for `heddle status`, and one of its peers for `heddle trace`. Pure. */
 
-import { type Fault, faultOfMessage } from "../../../base/errors/index.ts";
-import type { OwnedProblem } from "../../../base/problems/index.ts";
-import { ago, count, shellWord, someOf } from "../../../base/text/index.ts";
+import { faultOfMessage } from "../../../base/errors/index.ts";
+import type { OwnedProblem, Problem } from "../../../base/problems/index.ts";
+import { ago, count, shellWord } from "../../../base/text/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import type { GatewayState } from "../messages.ts";
 import { expiryMs } from "../peer.ts";
 import { sessionMs } from "../shown-peer.ts";
 import type { Served } from "./gateway.ts";
 
-/** Each problem reads `<cause>; <what to do>`. A peer that is switched off or has expired is none. */
+/** A peer that is switched off or has expired is no problem. */
 export function describeGateway(
   served: Served | undefined,
   { port, problem, handshakes, failures }: GatewayState,
   silentNodes: readonly string[],
   nowMs: number,
   fixOf?: (id?: string) => string | undefined,
-): { readonly summary: string; readonly problems: readonly Fault[] } {
+): { readonly summary: string; readonly problems: readonly Problem[] } {
   if (!served)
     return { summary: "this node is a gateway, and waits for a server to send its peers", problems: [] };
   const { peers } = served;
@@ -32,19 +32,16 @@ export function describeGateway(
   ].join("");
   const failed = peers.filter(({ id }) => failures[id] !== undefined);
   const [first] = failed;
-  const problems = [
-    problem && faultOfMessage({ message: `no peer can connect: ${problem}`, fix: fixOf?.() }),
-    first &&
-      faultOfMessage({
-        message: `${someOf(failed.map(({ spec }) => `peer ${spec.name}`))} cannot connect: ${failures[first.id]}`,
-        fix: fixOf?.(first.id),
-      }),
-    silentNodes.length > 0 && {
-      summary: `peers cannot reach the containers of ${someOf(silentNodes)}, whose agent has not published the node's own addresses`,
-      fix: "start that agent",
-    },
-  ];
-  return { summary, problems: problems.filter((each) => typeof each === "object") };
+  const code = "peers-failing";
+  const problems: Problem[] = [];
+  if (problem)
+    problems.push({ code, facts: { kind: "all", ...faultOfMessage({ message: problem, fix: fixOf?.() }) } });
+  if (first) {
+    const fault = faultOfMessage({ message: `${failures[first.id]}`, fix: fixOf?.(first.id) });
+    problems.push({ code, facts: { kind: "some", names: failed.map(({ spec }) => spec.name), ...fault } });
+  }
+  if (silentNodes.length > 0) problems.push({ code, facts: { kind: "closed", nodes: silentNodes } });
+  return { summary, problems };
 }
 
 /** The cause may name the host or other peers, so a tenant learns only which of its peers fail. */

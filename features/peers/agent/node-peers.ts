@@ -2,7 +2,6 @@
 import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import { waitAtMost } from "../../../base/clock/index.ts";
-import { problemOfFault } from "../../../base/problems/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
 import type { Owners } from "../../../daemon/agent/index.ts";
 import {
@@ -89,8 +88,7 @@ export async function openNodePeers(sources: Sources) {
         clock.wallMs(),
         gateway.fixOf,
       );
-      const failing = problems.map((fault) => problemOfFault("peers-failing", fault));
-      return [statusRow("peers", failing, { ok: summary })];
+      return [statusRow("peers", problems, { ok: summary })];
     },
     tenantProblems: (owners: Owners) => failingPeers(owners, views.served(), gateway.state),
     async close() {

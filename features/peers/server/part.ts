@@ -64,18 +64,10 @@ export const peersPart = serverPart({
           .map(decodeURIComponent)
           .filter((node) => !registry.isLive(node));
         const problems = down.map(
-          (subject): Problem => ({
+          (node): Problem => ({
             code: "gateway-down",
-            subject,
-            ...(registry.node(subject)
-              ? {
-                  summary: `the agent of gateway ${subject} is down, so its peers may have no connection`,
-                  fix: "start its host or agent; if it is gone, remove its peers with `heddle peer rm` and add them again",
-                }
-              : {
-                  summary: `gateway ${subject} has left the fabric, so its peers have no connection`,
-                  fix: "remove them with `heddle peer rm`, and add them again with another gateway",
-                }),
+            subject: node,
+            facts: { node, hasLeft: !registry.node(node) },
           }),
         );
         return problemRows("peer gateways", problems);

@@ -3,15 +3,12 @@
  * them. Without them, restricted containers are closed within their segment (features/policy/kernel/segment-parts.ts).
  */
 import { isFabricError } from "../../../base/errors/index.ts";
+import type { Problem } from "../../../base/problems/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 
 const settings = ["bridge-nf-call-iptables", "bridge-nf-call-ip6tables"];
 
-export const bridgeNetfilterOff = {
-  cause:
-    "br_netfilter is off, so policies close the containers of layer-2 networks that they select, and audit mode sees nothing there",
-  fix: `run \`modprobe br_netfilter\` and \`sysctl -w ${settings.map((name) => `net.bridge.${name}=1`).join(" ")}\``,
-} as const;
+export const bridgeNetfilterOff: Problem = { code: "bridge-filter-off", facts: { settings } };
 
 export async function hasBridgeNetfilter(kernel: Pick<Kernel, "sysctl">): Promise<boolean> {
   try {

@@ -45,8 +45,7 @@ export async function policyStatus(sources: StatusSources): Promise<readonly Com
     ...(pods.source && { cluster: await clusterFacts(sources, pods.source.cluster) }),
   });
   if (!hasSegments || (await hasBridgeNetfilter(kernel))) return rows;
-  const { cause, fix } = bridgeNetfilterOff;
-  return [...rows, statusRow("bridge filter", [{ code: "bridge-filter-off", summary: cause, fix }])];
+  return [...rows, statusRow("bridge filter", [bridgeNetfilterOff])];
 }
 
 async function clusterFacts(sources: StatusSources, name: string): Promise<ClusterFacts> {

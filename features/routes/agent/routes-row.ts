@@ -3,7 +3,7 @@ import { type ComponentStatus, statusRow } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Fault } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import { shellWord, someOf } from "../../../base/text/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import type { RouteRecord } from "../route.ts";
 import type { Way } from "./host-ways.ts";
 import { gatewayLogGroup } from "./marks.ts";
@@ -34,11 +34,7 @@ export function routesRow({ self, routes, ignored, probeProblem }: RowFacts): Co
   if (routes.length + ignored.length === 0) return [];
   const problems = [
     ...ignored.map(
-      ([range, pool]): Problem => ({
-        code: "route-unusable",
-        summary: `the route ${range} overlaps the pool ${pool}, and is ignored`,
-        fix: `run \`heddle route rm ${shellWord(range)}\`, and add a smaller range`,
-      }),
+      ([range, pool]): Problem => ({ code: "route-unusable", facts: { kind: "overlap", range, pool } }),
     ),
     ...(probeProblem ? [unprobed(probeProblem)] : []),
     ...routes.flatMap((state) => [...exitProblems(self, state), ...gatewayProblems(state)]),
@@ -55,28 +51,18 @@ export function routesRow({ self, routes, ignored, probeProblem }: RowFacts): Co
 function gatewayProblems(state: RouteState): Problem[] {
   const { route, failed } = state;
   const { range, via } = route;
-  const names = failed.join(", ");
-  const fix = `see in \`heddle route show ${shellWord(range)}\` why ${names} failed; repair that, or name other gateways with \`heddle route update ${shellWord(range)} --via NODE\``;
-  if (isUnserved(state))
-    return [{ code: "route-without-gateway", summary: `the route ${range} has no working gateway`, fix }];
+  if (isUnserved(state)) return [{ code: "route-without-gateway", facts: { range, failed } }];
   if (failed.length === 0 || via.length - failed.length > 1) return [];
-  return [
-    { code: "route-without-spare", summary: `the route ${range} has no spare gateway without ${names}`, fix },
-  ];
+  return [{ code: "route-without-spare", facts: { range, failed } }];
 }
 
 function exitProblems(self: string, { route: { range, via }, way }: RouteState): Problem[] {
   if (way?.problem === undefined) return [];
-  const update = `heddle route update ${shellWord(range)} --via ${via.map(shellWord).join(" ")}`;
-  const accept = way.isLost ? `, or accept its current routes with \`${update}\`` : "";
-  const summary = `gateway ${self} of the route ${range} ${way.problem}`;
-  return [{ code: "gateway-without-exit", summary, fix: `restore that link or route of the host${accept}` }];
+  return [
+    { code: "gateway-without-exit", facts: { self, range, via, cause: way.problem, isLost: way.isLost } },
+  ];
 }
 
 function unprobed({ summary }: Fault): Problem {
-  return {
-    code: "route-unusable",
-    summary: `gateways are not probed, so routes do not fail over: ${summary}`,
-    fix: `run \`modprobe nfnetlink_log\`, or stop the program that uses nflog group ${gatewayLogGroup}`,
-  };
+  return { code: "route-unusable", facts: { kind: "unprobed", error: summary, group: gatewayLogGroup } };
 }

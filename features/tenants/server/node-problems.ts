@@ -9,6 +9,7 @@ import {
   type Advice,
   askOperator,
   type Mention,
+  nodesNamed,
   type OwnedProblem,
   type ProblemCode,
   traitsOf,
@@ -21,7 +22,6 @@ import { type BlockClaim, ipamKeys } from "../../../ipam/index.ts";
 import { isInternal } from "../../../registry/index.ts";
 import { parseRecord, readAll } from "../../../store/index.ts";
 import { examineCertificates } from "../../fabric-status/certificates.ts";
-import { nodesNamed } from "../../fabric-status/findings.ts";
 import { type NodeSources, readNodeFacts } from "../../fabric-status/node-facts.ts";
 import type { NodeFacts } from "../../fabric-status/nodes.ts";
 import { withResumedPaths } from "../../fabric-status/paths.ts";

@@ -2,7 +2,7 @@
 import { gauge, statusRow } from "../../../api/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import { quotaNames, tenantQuotas } from "../../../base/tenancy/index.ts";
-import { count, shellWord } from "../../../base/text/index.ts";
+import { count } from "../../../base/text/index.ts";
 import {
   backendsPart,
   issuerPart,
@@ -30,20 +30,6 @@ declare module "../../../daemon/server/index.ts" {
   }
 }
 
-const withoutAcls: Problem = {
-  code: "tenants-unprotected",
-  summary: "the fabric has tenants, but clients without a token may change everything",
-  fix: "set `acl: deny` on all servers, and restart them",
-};
-
-function lostTenant(name: string): Problem {
-  return {
-    code: "tenant-lost",
-    summary: `tenant ${name} is missing in the store, so its tokens are refused; its networks stay closed to others`,
-    fix: `run \`heddle tenant add ${shellWord(name)}\`, which lists what the tenant would get, and repeat it with --adopt`,
-  };
-}
-
 export const tenantsPart = serverPart({
   name: "tenants",
   needs: {
@@ -67,12 +53,7 @@ export const tenantsPart = serverPart({
     const ofPolicies = () =>
       [...registry.tenancy.tenants.keys()].flatMap((tenant) =>
         tenantTokenProblems(registry.acl, tenant).map(
-          (words): Problem => ({
-            code: "tenant-policy-without-effect",
-            ...words,
-            tenant,
-            mentions: ["tokens"],
-          }),
+          (facts): Problem => ({ code: "tenant-policy-without-effect", facts, tenant, mentions: ["tokens"] }),
         ),
       );
     let opened: Promise<TenantDirectory> | undefined;
@@ -106,9 +87,9 @@ export const tenantsPart = serverPart({
       tenantProblems: ofPolicies,
       status() {
         const { tenants, lost } = registry.tenancy;
-        const found = [
-          ...(acl?.defaultPolicy === "deny" ? [] : [withoutAcls]),
-          ...lost.map(lostTenant),
+        const found: Problem[] = [
+          ...(acl?.defaultPolicy === "deny" ? [] : [{ code: "tenants-unprotected" } as const]),
+          ...lost.map((name): Problem => ({ code: "tenant-lost", facts: { name } })),
           ...ofPolicies(),
         ];
         return tenants.size === 0 ? [] : [statusRow("tenants", found, { ok: count(tenants.size, "tenant") })];

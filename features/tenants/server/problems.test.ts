@@ -16,6 +16,7 @@ import { serviceOwner } from "../../../registry/index.ts";
 import { putRecord } from "../../../store/index.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
 import { tenantFabric } from "../../../test/fixtures/tenant-fabric.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { ownedProblems } from "../../addresses/server/owned-problems.ts";
 import { publicAddressesPart } from "../../addresses/server/part.ts";
 import { peersPart } from "../../peers/server/part.ts";
@@ -240,7 +241,7 @@ test("the tenant sees its join tokens that end, and its machines that are shut o
   const shutOut = new ShutOutNodes({ ...clock, monotonicMs: () => nowMs }, () => false);
   for (nowMs of [0, 20_000])
     for (const node of [{ name: "p9", tenant: "physics" }, { name: "secret" }]) shutOut.noteRefusal(node);
-  const server = { rows: shutOut.problems() };
+  const server = { rows: shutOut.problems().map(worded) };
   vi.spyOn(parts.get(serverWatchPart).roster, "list").mockReturnValue([server, server] as never);
   expect(await shown()).toEqual([
     expect.stringMatching(/^the token t1 of ephemeral nodes expires/),
@@ -275,7 +276,7 @@ test("the tenant sees its failover targets, its peers without a gateway, and its
     }));
   const scope = { name: "physics", createdAtMs: 0, seesNode: () => true, usesNode: () => true };
   expect(
-    ownedProblems({ registry, book, watch: parts.get(serverWatchPart), failing }, [scope]),
+    ownedProblems({ registry, book, watch: parts.get(serverWatchPart), failing }, [scope]).map(worded),
   ).toMatchObject([
     { tenant: "physics", summary: "service physics-web is refused a public address" },
     { tenant: "physics", summary: "the public address 192.0.2.9 of service physics-web is not announced" },
@@ -284,11 +285,16 @@ test("the tenant sees its failover targets, its peers without a gateway, and its
 
 test("a new part's problem reaches its owner, and the operator's status does not show the owner", async () => {
   const { parts, shown } = await open();
-  const problem = { code: "peers-failing", summary: "secret", fix: "secret" } as const;
+  const problem = {
+    code: "peers-failing",
+    facts: { kind: "all", summary: "secret", fix: "secret" },
+  } as const;
   const owned = { ...problem, tenant: "physics", entry: "physics-ann" };
   parts.hooks.push({ tenantProblems: () => [owned, problem] });
   expect(await shown()).toEqual(["peer physics-ann cannot connect"]);
-  expect(statusRow("peers", [owned]).problems).toEqual([problem]);
+  expect(statusRow("peers", [owned]).problems).toEqual([
+    { code: "peers-failing", summary: "no peer can connect: secret", fix: "secret" },
+  ]);
 });
 
 test("whatever the others have or report, a tenant's view stays the same, and has none of their names or addresses", async () => {

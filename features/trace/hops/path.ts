@@ -2,7 +2,7 @@
 import type { PathEntry, PathWithHistory } from "../../../overlay/index.ts";
 import { silentPathFix } from "../../wireguard/status.ts";
 import type { PathFacts, SideFacts } from "../facts.ts";
-import { type Finding, failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
+import { failed, type HopKind, type HopVerdict, passed, unchecked, warning } from "../hop.ts";
 import { showEnd } from "./ends.ts";
 
 export const pathHop: HopKind = {
@@ -44,7 +44,7 @@ export const pathHop: HopKind = {
   },
 };
 
-function pathless({ own, other }: Pick<SideFacts, "own"> & Required<Pick<SideFacts, "other">>): Finding {
+function pathless({ own, other }: Pick<SideFacts, "own"> & Required<Pick<SideFacts, "other">>): HopVerdict {
   if (other.node === undefined)
     return failed(`no node has the address ${other.address}`, "look up the current address of the container");
   if (other.node === own.node)
@@ -91,7 +91,7 @@ const monitors = {
   fdb: "bridge monitor fdb",
 } as const;
 
-function entryOf({ path }: SideFacts, kind: PathEntry["kind"]): Finding | undefined {
+function entryOf({ path }: SideFacts, kind: PathEntry["kind"]): HopVerdict | undefined {
   const entry = path?.entries.find((each) => each.kind === kind);
   if (!entry) return undefined;
   const [desired = "", kernel] = [entry.desired, entry.kernel].map((text) => text?.replace(/^\w+ /, ""));
@@ -138,7 +138,7 @@ export const nat: HopKind = {
 };
 
 /** Describes a path that probes have chosen, with its reason and the previous path. */
-function throughWireguard(node: string | undefined, { link, probed }: PathFacts): Finding {
+function throughWireguard(node: string | undefined, { link, probed }: PathFacts): HopVerdict {
   const tunnel = `to node ${node} through the WireGuard tunnel ${link}`;
   const choice = probed?.wireguard;
   if (!choice) return passed(tunnel);

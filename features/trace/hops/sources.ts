@@ -4,7 +4,7 @@
  * Other traffic may raise a counter too, so the hop is only a warning, and states both numbers.
  */
 import type { SourceDrops } from "../../../overlay/index.ts";
-import { type Finding, warning } from "../hop.ts";
+import { type HopVerdict, warning } from "../hop.ts";
 import { burstPackets } from "../live.ts";
 
 export const sourcesHop = "sources";
@@ -12,7 +12,7 @@ export const sourcesHop = "sources";
 export function judgeSourceDrops(
   before: readonly SourceDrops[],
   after: readonly SourceDrops[],
-): Finding | undefined {
+): HopVerdict | undefined {
   const [closest] = after
     .map((row) => ({
       ...row,

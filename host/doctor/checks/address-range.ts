@@ -5,7 +5,6 @@
  */
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, cidrPrefix } from "../../../base/addr/index.ts";
-import { shellWord } from "../../../base/text/index.ts";
 import {
   defaultBlockPrefix,
   drawPool,
@@ -17,57 +16,44 @@ import { drawServiceRanges } from "../../../registry/index.ts";
 import { type SharedRange, serviceRangesName } from "../../ranges/shared-ranges.ts";
 import { uniqueLocalBlock } from "../../ranges/unique-local.ts";
 import { usedRanges } from "../../ranges/used-ranges.ts";
-import { type Check, type Finding, shellLine } from "../check.ts";
+import type { Check, Command, HostProblem } from "../check.ts";
 
 const flannelRoute = / by (cni0|flannel[\w.-]*)$/;
-/** The status of the fabric cuts a much longer line after `network rm`. */
-const lineCharsMax = 1000;
+const code = "host-address-range";
 
 export const addressRange: Check<readonly UsedRange[]> = {
   name: "address range",
-  code: "host-address-range",
   read: (host, { sharedRanges }) =>
     sharedRanges.length === 0 ? [] : usedRanges({ read: (path) => host.read(path) ?? "", env: process.env }),
   judge: (used, { pools, sharedRanges, sharedNetworks, dockerBridges }) => {
     const networks = new Set(sharedRanges.map(({ network }) => network));
-    return [...networks].flatMap((network): Finding[] => {
+    return [...networks].flatMap((network): HostProblem[] => {
       if (network === serviceRangesName) return [serviceRange(sharedRanges, used)];
       const shared = sharedRanges.filter((range) => range.network === network);
       const [first] = shared;
       if (!first) return [];
-      if (shared.some(({ use }) => flannelRoute.test(use))) return [flannel(first)];
+      if (shared.some(({ use }) => flannelRoute.test(use)))
+        return [{ code, facts: { ...first, kind: "flannel" } }];
       const bridge = dockerBridges?.find(({ link }) => shared.some(({ use }) => use.endsWith(` by ${link}`)));
-      const more = shared.length > 1 ? ` and ${shared.length - 1} more` : "";
       const taken = new Set(shared.map(({ pool }) => pool));
       const free = pools
         .filter((each) => each.network === network)
         .map(({ cidr }) => (taken.has(cidr) ? freePool(cidr, used) : cidr));
       const record = sharedNetworks?.find(({ name }) => name === network);
-      return [
-        {
-          summary: `pool ${first.pool} of network "${network}" overlaps ${first.use}${more}: this host cannot reach containers there`,
-          fix: bridge ? bridgeRemoval(bridge.network) : recreation(network, free, record),
-        },
-      ];
+      const way = { bridge: bridge?.network, free, commands: recreation(network, free, record) };
+      return [{ code, facts: { ...first, kind: "pool", more: shared.length - 1, ...way } }];
     });
   },
 };
 
-/** A bridge is on one host, so it is easier to move than the fabric's network. */
-function bridgeRemoval(dockerNetwork: string): string {
-  return `remove the containers of that bridge, run \`docker network rm ${shellWord(dockerNetwork)}\`, and create it again with another subnet; \`default-address-pools\` in Docker's daemon.json keeps new networks out of the pool`;
-}
-
 /** Returns commands only if they can repeat every setting, because an omitted one may weaken the network. */
-function recreation(name: string, pools: readonly Cidr[], record: NetworkRecord | undefined): string {
-  const byHand = `recreate the network in ${pools.join(" and ")}, with all other settings that \`heddle network show ${shellWord(name)}\` lists`;
+function recreation(name: string, pools: readonly Cidr[], record: NetworkRecord | undefined): Command[] {
   if (!record || record.pools.some(({ gateway, exclude }) => gateway !== undefined || exclude?.length))
-    return byHand;
-  const line = shellLine([
+    return [];
+  return [
     ["heddle", "network", "rm", name],
     ["heddle", "network", "create", name, "--pool", ...pools, ...optionsOf(record, pools)],
-  ]);
-  return line.length <= lineCharsMax ? line : byHand;
+  ];
 }
 
 /** Returns the options of `heddle network create` that differ from its defaults. `pools` replace the network's, in order. */
@@ -96,21 +82,13 @@ function optionsOf(network: NetworkRecord, pools: readonly Cidr[]): string[] {
   return pairs.length > 0 ? [...options, "--label", ...pairs] : options;
 }
 
-/** A reboot also removes flannel's masquerade rules, which deleting its interfaces would leave. */
-function flannel({ pool, network }: SharedRange): Finding {
-  return {
-    summary: `interfaces of flannel or another bridge plugin remain in pool ${pool} of network "${network}": its containers are outside of the fabric`,
-    fix: "recreate its containers on all hosts, then remove that plugin and reboot this host",
-  };
-}
-
 /** The option replaces all ranges, so it repeats those without a conflict. */
-function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): Finding {
+function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): HostProblem {
   const shared = sharedRanges.filter(({ network }) => network === serviceRangesName);
   const taken = [...new Set(shared.map(({ pool }) => pool))];
   return {
-    summary: `range ${taken.join(" and ")} of service addresses overlaps ${shared[0]?.use}: this host does not balance them`,
-    fix: shellLine([["heddle", "server", "--service-range", ...otherServiceRanges(taken, used)]]),
+    code,
+    facts: { kind: "services", taken, use: shared[0]?.use, free: otherServiceRanges(taken, used) },
   };
 }
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { defineNetwork, type NetworkSpec } from "../../../ipam/index.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import type { HostView } from "../host-view.ts";
 import { inspect } from "../inspect.ts";
 import { defaultUses, type HostUses } from "../uses.ts";
@@ -57,7 +58,7 @@ async function problems(described: Described) {
   const uses = { ...defaultUses("/var/lib/heddle"), ...healthy.uses, ...described.uses };
   const reports = await inspect(hostOf(described), uses);
   return reports.flatMap(({ name, problems: found }) =>
-    found.map(({ summary, fix }) => `${name}: ${summary} | ${fix}`),
+    found.map(worded).map(({ summary, fix }) => `${name}: ${summary} | ${fix}`),
   );
 }
 

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { saveIdentity } from "../../../control/trust/identity-files.ts";
 import { observationLimits } from "../../../daemon/process/limits.ts";
 import { testAuthority } from "../../../test/fixtures/certificates.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { systemHost } from "../host-view.ts";
 import { defaultUses } from "../uses.ts";
 import { clock } from "./clock.ts";
@@ -22,7 +23,7 @@ describe("the clock check", () => {
 
   const found = async () => {
     const aheadMs = await clock.read(systemHost(), uses);
-    return aheadMs === undefined ? undefined : clock.judge(aheadMs, uses);
+    return aheadMs === undefined ? undefined : clock.judge(aheadMs, uses).map(worded);
   };
 
   test("finds nothing when a certificate arrived at the time of its creation", async () => {

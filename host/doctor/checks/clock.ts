@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { type Check, fixedBy } from "../check.ts";
+import type { Check } from "../check.ts";
 
 const issuedBeforeMs = 5 * 60_000;
 /** An agent replaces a certificate that shows more than this as soon as the clocks agree, so the finding ends with its cause. */
@@ -14,7 +14,6 @@ const differenceMaxMs = 150_000;
 /** The fact is how far this host's clock is ahead of the server's. */
 export const clock: Check<number> = {
   name: "clock",
-  code: "host-clock",
   needsRoot: true,
   read: (host, { dataDir }) => {
     const path = join(dataDir, "identity", "identity.json");
@@ -27,9 +26,8 @@ export const clock: Check<number> = {
   },
   judge: (aheadMs) => {
     if (Math.abs(aheadMs) <= differenceMaxMs) return [];
-    const minutes = Math.round(Math.abs(aheadMs) / 60_000);
-    const summary = `the clock is ${minutes} min ${aheadMs > 0 ? "ahead of" : "behind"} the server's, and certificates may be refused`;
     const set = (on: boolean) => [["timedatectl", "set-ntp", `${on}`]];
-    return [fixedBy(summary, { commands: set(true), reverse: set(false) })];
+    const safeFix = { commands: set(true), reverse: set(false) };
+    return [{ code: "host-clock", facts: { aheadMs, ...safeFix }, safeFix }];
   },
 };

@@ -5,20 +5,18 @@
 import { cidrFamily } from "../../../base/addr/index.ts";
 import { checksReversePath } from "../../firewalls/filter/packet-filter.ts";
 import { readFilters } from "../../firewalls/filter/read-filters.ts";
-import { type Check, type Finding, fixedBy } from "../check.ts";
+import type { Check, HostProblem } from "../check.ts";
 import type { HostUses, ProbeFindings } from "../uses.ts";
 
 /** A rule of another program, typically a VPN, that sends the containers' packets to its own routing table. */
 export const routingRule: Check<ProbeFindings> = {
   name: "routing rule",
-  code: "host-routing-rule",
   read: (_host, { probes }) => probes,
   judge: ({ divertedBy }, { pools }) => (divertedBy ? [diversion(divertedBy, pools)] : []),
 };
 
 export const containerProbes: Check<ProbeFindings> = {
   name: "container probes",
-  code: "host-container-probes",
   async read(host, { probes }) {
     if (!probes?.losses.some(({ failsReversePath }) => failsReversePath)) return probes;
     // Such a rule, as firewalld has for IPv6, drops the probes and lets the containers' own packets pass.
@@ -31,27 +29,14 @@ export const containerProbes: Check<ProbeFindings> = {
     return losses.length === probes.losses.length ? probes : { losses, obstacle };
   },
   whyPartial: ({ obstacle }) => obstacle,
-  judge: ({ losses }) => {
-    if (losses.length === 0) return [];
-    const listed = [...new Set(losses.map(({ what }) => what))].join(", ");
-    const isUntracked = losses.every((loss) => loss.isUntracked);
-    const harms = losses.some(({ isQuery }) => isQuery) ? "drops or redirects" : "drops";
-    return [
-      {
-        summary: isUntracked
-          ? `probes show that conntrack does not track ${listed}; the rule that exempts them was not found`
-          : `probes show that this host loses ${listed}; the rule or limit that ${harms} them was not found`,
-        fix: `look for a rule that ${isUntracked ? "untracks" : harms} packets of the interfaces hd* in \`nft list ruleset\`, and in iptables-legacy if the host uses it${isUntracked ? "" : ", or for an IPsec policy in `ip xfrm policy`"}`,
-      },
-    ];
-  },
+  judge: ({ losses }) => (losses.length > 0 ? [{ code: "host-container-probes", facts: { losses } }] : []),
 };
 
 /** The new rules precede the other program's, and apply only where the main table has more than a default route. */
 function diversion(
   { ofIpv6, ...first }: NonNullable<ProbeFindings["divertedBy"]>,
   pools: HostUses["pools"],
-): Finding {
+): HostProblem {
   const each = (action: string) =>
     [first, ...(ofIpv6 ? [ofIpv6] : [])].flatMap(({ priority, route }) =>
       pools
@@ -62,9 +47,6 @@ function diversion(
           ),
         ),
     );
-  const { priority, table, route } = first;
-  return fixedBy(
-    `the ip rule with priority ${priority} sends packets for containers to table ${table}, where the route ${route} of another program takes them`,
-    { commands: each("add"), reverse: each("del") },
-  );
+  const safeFix = { commands: each("add"), reverse: each("del") };
+  return { code: "host-routing-rule", facts: { ...first, ...safeFix }, safeFix };
 }

@@ -21,7 +21,6 @@ export interface DiskFacts extends DiskSpace {
 
 export const disk: Check<DiskFacts> = {
   name: "disk",
-  code: "host-disk",
   read: (host, { dataDir }) => {
     // The data directory is created at the first start.
     for (let directory = dataDir; ; directory = directory.replace(/\/[^/]*$/, "") || "/") {
@@ -34,15 +33,7 @@ export const disk: Check<DiskFacts> = {
   judge: ({ freeBytes, totalBytes, directory, cleanUps }) => {
     if (freeBytes >= Math.min(freeBytesMin, totalBytes * freeShareMin)) return [];
     const freeMib = Math.floor(freeBytes / 1024 / 1024);
-    return [
-      {
-        summary:
-          freeMib === 0
-            ? `the disk of ${directory} is full: less than 1 MiB is free, so Heddle may fail to store addresses and keys`
-            : `the disk of ${directory} is nearly full: ${freeMib} MiB are free, and Heddle cannot store addresses and keys once they are used`,
-        fix: cleanUps.join(" && ") || `delete files on the file system of ${directory}, or enlarge it`,
-      },
-    ];
+    return [{ code: "host-disk", facts: { directory, freeMib, cleanUps } }];
   },
 };
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { defaultUses } from "../uses.ts";
 import { engineDns } from "./engine-dns.ts";
 
@@ -9,7 +10,10 @@ function fixes(
 ): string[] {
   const setting = { further: further.map(parseIp), ofZones: [], ...agent };
   const uses = { ...defaultUses("/var/lib/heddle"), engineDns: setting };
-  return engineDns.judge({}, uses).map(({ fix }) => fix);
+  return engineDns
+    .judge({}, uses)
+    .map(worded)
+    .map(({ fix }) => fix);
 }
 
 test("a private server of Docker is reported if the agent does not ask it", () => {

@@ -7,17 +7,11 @@ import type { Check } from "../check.ts";
 
 export const engineDns: Check<object> = {
   name: "docker dns",
-  code: "host-engine-dns",
   read: () => ({}),
   judge(_, { engineDns }) {
     const { further = [], upstream = further, ofZones = [] } = engineDns ?? {};
     const [first] = further;
     if (first === undefined || isPublicIp(first) || [...upstream, ...ofZones].includes(first)) return [];
-    return [
-      {
-        summary: `Docker's containers ask Heddle before ${first}, and Heddle does not ask that server, so they miss the names that only it knows`,
-        fix: `start the agent with \`--upstream ${further.join(" ")}\`; if containers need no such name, remove the server from "dns" in Docker's daemon.json`,
-      },
-    ];
+    return [{ code: "host-engine-dns", facts: { further } }];
   },
 };

@@ -1,6 +1,7 @@
 /** The firewall check on rules as iptables-save prints them. */
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import { readIptables } from "../../firewalls/filter/iptables-rules.ts";
 import { defaultUses, type HostUses } from "../uses.ts";
 import { firewall } from "./firewall.ts";
@@ -21,7 +22,7 @@ const onlyFabric = [
 function findings(table: string, lines: readonly string[], uses: Partial<HostUses> = {}) {
   const filter = readIptables([`*${table}`, ...lines, "COMMIT"].join("\n"), 4, "iptables", table);
   const facts = { filters: filter ? [filter] : [], unread: [], uplink: "eth0" };
-  return firewall.judge(facts, { ...running, ...uses });
+  return firewall.judge(facts, { ...running, ...uses }).map(worded);
 }
 
 function problems(...input: Parameters<typeof findings>): string[] {
@@ -225,7 +226,10 @@ describe("the port of a server that listens on both families", () => {
       return readIptables(text, family, "iptables", "filter") ?? [];
     });
     const facts = { filters, unread: [], uplink: "eth0", addresses: own };
-    return firewall.judge(facts, { ...running, ...uses }).map(({ fix }) => fix);
+    return firewall
+      .judge(facts, { ...running, ...uses })
+      .map(worded)
+      .map(({ fix }) => fix);
   };
 
   test("is checked in each of them", () => {

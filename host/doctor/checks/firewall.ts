@@ -25,7 +25,7 @@ import { firewalld } from "../../firewalls/firewalld.ts";
 import { iptables, iptablesCommand } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
-import { type Check, type Finding, fixedBy, shellLine } from "../check.ts";
+import type { Check, HostProblem } from "../check.ts";
 import type { HostView } from "../host-view.ts";
 import { uplinkOf } from "../uplink.ts";
 import type { HostUses } from "../uses.ts";
@@ -39,7 +39,6 @@ export type FirewallFacts = ReadFilters & HostLinks;
 
 export const firewall: Check<FirewallFacts> = {
   name: "firewall",
-  code: "host-firewall",
   needsRoot: true,
   read: async (host, uses) => ({
     ...(await readFilters(host)),
@@ -137,7 +136,7 @@ function admitsSomeClients(
 }
 
 /** Rules that exempt the containers' packets from conntrack. An exception for `hd*` would miss the replies. */
-function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFlow[]): Finding[] {
+function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFlow[]): HostProblem[] {
   const packets = flows
     .filter(({ kind }) => ["containers", "outside", "tunnel", "direct"].includes(kind))
     .map(({ packet: { outLink: _, ...packet } }): Packet => ({ ...packet, hook: "prerouting" }));
@@ -148,28 +147,29 @@ function untracking(filters: readonly PacketFilter[], flows: readonly RequiredFl
       filter.by === "nft"
         ? ["nft", "delete", "rule", ...filter.table.split(" ")]
         : [...iptablesCommand(filter), "-D"];
-    return {
-      summary: `a notrack rule in table ${filter.table} exempts containers from conntrack, which service addresses, masquerading and policies need`,
-      fix: shellLine(rules.map((rule) => [...remove, ...rule])),
-    };
+    const commands = rules.map((rule) => [...remove, ...rule]);
+    return { code: "host-firewall", facts: { kind: "untracks", table: filter.table, commands } };
   });
 }
 
-function problem(by: Firewall, blocked: readonly Blocked[]): Finding[] {
+function problem(by: Firewall, blocked: readonly Blocked[]): HostProblem[] {
   if (blocked.length === 0) return [];
-  const listed = (texts: readonly string[]) => [...new Set(texts)].join(", ");
   const overruled = blocked.filter(({ isDeliberate }) => isDeliberate);
-  const chains = listed(overruled.map(({ chain }) => chain));
   const cautions = [...new Set(blocked.flatMap(({ caution }) => caution ?? []))];
-  const effects = [...(chains ? [`makes an exception to your rules in chain ${chains}`] : []), ...cautions];
-  const warning = effects.length > 0 ? `; the fix ${effects.join(", and ")}` : "";
-  const summary = `${by.name} blocks ${listed(blocked.map(({ flow }) => flow.purpose))}${warning}`;
   const { isSafe, ...fix } = by.open(blocked);
   // A reply opens no connection, and no other machine sends on loopback.
   const opensNothing =
     cautions.length === 0 &&
     overruled.every(({ flow: { kind } }) => kind === "replies" || kind === "loopback");
-  const finding = isSafe && opensNothing ? fixedBy(summary, fix) : { summary, fix: shellLine(fix.commands) };
+  const [purposes, chains] = [blocked.map(({ flow }) => flow.purpose), overruled.map(({ chain }) => chain)];
+  const facts = { kind: "blocks", name: by.name, purposes, chains, cautions, ...fix } as const;
   const blockedRanges = [...new Set(blocked.flatMap(({ flow }) => flow.range ?? []))];
-  return [{ ...finding, ...(blockedRanges.length > 0 && { blockedRanges }) }];
+  return [
+    {
+      code: "host-firewall",
+      facts,
+      ...(isSafe && opensNothing && { safeFix: fix }),
+      ...(blockedRanges.length > 0 && { blockedRanges }),
+    },
+  ];
 }

@@ -10,21 +10,19 @@ const outgoing = /^(src ([\da-f.:]+\/\d+) dst ([\da-f.:]+\/\d+)) \\\s+dir out (?
 
 export const ipsec: Check<string> = {
   name: "ipsec",
-  code: "host-ipsec",
   read: (host, { probes }) => (probes?.losses.length ? host.run(["ip", "-o", "xfrm", "policy"]) : undefined),
   judge(policies, { pools }) {
-    const found = [...policies.matchAll(outgoing)].flatMap(([, selector, from = "", to = "", rest = ""]) => {
-      const ends = [from, to].map((text) => parseIpWithPrefix(text));
-      const pool = pools.find(({ cidr }) =>
-        ends.every(({ ip, prefix }) => cidrOverlaps(cidr, cidrFromIp(ip, prefix))),
-      );
-      return pool ? [{ selector, pool: pool.cidr, isExemption: !/\btmpl |action block/.test(rest) }] : [];
-    });
+    const found = [...policies.matchAll(outgoing)].flatMap(
+      ([, selector = "", from = "", to = "", rest = ""]) => {
+        const ends = [from, to].map((text) => parseIpWithPrefix(text));
+        const pool = pools.find(({ cidr }) =>
+          ends.every(({ ip, prefix }) => cidrOverlaps(cidr, cidrFromIp(ip, prefix))),
+        );
+        return pool ? [{ selector, pool: pool.cidr, isExemption: !/\btmpl |action block/.test(rest) }] : [];
+      },
+    );
     return found
       .filter(({ pool }) => !found.some((each) => each.isExemption && each.pool === pool))
-      .map(({ selector, pool }) => ({
-        summary: `the IPsec policy "${selector}" takes packets for containers in ${pool}, and probes are lost`,
-        fix: `exempt ${pool} in the configuration of your IPsec program, or delete a leftover policy with \`ip xfrm policy delete ${selector} dir out\``,
-      }));
+      .map((facts) => ({ code: "host-ipsec", facts }));
   },
 };

@@ -2,14 +2,9 @@
  * Kernels without a required driver. The check reads the same lists as modprobe(8). On a host without these lists, such
  * as a container, the state is unknown. Ubuntu for the Raspberry Pi has VXLAN in a separate package.
  */
-import type { Check, Finding } from "../check.ts";
-import { installCommand } from "../packages.ts";
+import type { Check } from "../check.ts";
 
-const needed = [
-  { module: "veth", purpose: "links of containers" },
-  { module: "vxlan", purpose: "traffic to containers of other nodes" },
-  { module: "nft_reject_inet", purpose: "answers to the path probes of other nodes" },
-] as const;
+const needed = ["veth", "vxlan", "nft_reject_inet"] as const;
 
 export interface KernelFacts {
   readonly release: string;
@@ -19,7 +14,6 @@ export interface KernelFacts {
 
 export const kernelModules: Check<KernelFacts> = {
   name: "kernel",
-  code: "host-kernel",
   read: (host) => {
     const release = host.read("/proc/sys/kernel/osrelease")?.trim() ?? "";
     const folder = `/lib/modules/${release}`;
@@ -28,20 +22,12 @@ export const kernelModules: Check<KernelFacts> = {
     const all = lists.join("\n");
     const loaded = host.list("/sys/module");
     const isThere = (name: string) => all.includes(`/${name}.ko`) || loaded.includes(name);
-    const missing = needed.map(({ module }) => module).filter((name) => !isThere(name));
+    const missing = needed.filter((name) => !isThere(name));
     return { release, osRelease: host.read("/etc/os-release") ?? "", missing };
   },
   whyUnknown: () => "/lib/modules does not list the drivers of the running kernel",
   judge: ({ release, osRelease, missing }) =>
     needed
-      .filter(({ module }) => missing.includes(module))
-      .map(
-        ({ module, purpose }): Finding => ({
-          summary: `the kernel ${release} has no driver ${module}, needed for ${purpose}`,
-          fix: installCommand(osRelease, {
-            debian: `linux-modules-extra-${release}`,
-            redhat: "kernel-modules-core",
-          }),
-        }),
-      ),
+      .filter((module) => missing.includes(module))
+      .map((module) => ({ code: "host-kernel", facts: { release, osRelease, module } })),
 };

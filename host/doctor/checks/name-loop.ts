@@ -3,7 +3,6 @@
  * asks Heddle again. This happens with a drop-in that sets Heddle's port while no link has its own server.
  */
 import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
-import { shellWord } from "../../../base/text/index.ts";
 import type { Check } from "../check.ts";
 import { uplinkOf } from "../uplink.ts";
 
@@ -20,7 +19,6 @@ export interface ResolverFacts {
 
 export const nameLoop: Check<ResolverFacts> = {
   name: "resolver",
-  code: "host-resolver",
   read: (host) => {
     const upstream = host.read(resolvedServersFile);
     if (upstream === undefined) return undefined;
@@ -30,14 +28,7 @@ export const nameLoop: Check<ResolverFacts> = {
   judge: ({ local, upstream, uplink }) => {
     const asksItself = local.length > 0 && local.every((ip) => ip === stub);
     if (!asksItself || upstream.some((ip) => !isLoopback(ip))) return [];
-    return [
-      {
-        summary: "systemd-resolved has no name server but this host itself, so external names time out",
-        fix: uplink
-          ? `resolvectl dns ${shellWord(uplink)} ADDRESS-OF-A-NAME-SERVER`
-          : "this host has no default route either, so restore its address; without a default route, run `resolvectl dns LINK ADDRESS-OF-A-NAME-SERVER`",
-      },
-    ];
+    return [{ code: "host-resolver", facts: { uplink } }];
   },
 };
 

@@ -1,6 +1,7 @@
 /** The checks of NAT rules, on rules as iptables-save and nft print them. */
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { worded } from "../../../test/fixtures/worded.ts";
 import type { HostView } from "../host-view.ts";
 import { inspect } from "../inspect.ts";
 import { defaultUses, type HostUses } from "../uses.ts";
@@ -41,7 +42,10 @@ async function problems(outputs: Readonly<Record<string, string>>, uses: HostUse
   };
   const reports = await inspect(host, uses, [dnsRedirect, masquerade, containerProbes]);
   expect(reports.flatMap(({ reason }) => reason ?? [])).toEqual([]);
-  return reports.flatMap((report) => report.problems).map(({ summary, fix }) => `${summary} | ${fix}`);
+  return reports
+    .flatMap((report) => report.problems)
+    .map(worded)
+    .map(({ summary, fix }) => `${summary} | ${fix}`);
 }
 
 function baseChains(family: string, table: string): object[] {

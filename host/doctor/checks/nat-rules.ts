@@ -10,7 +10,7 @@ import { type ReadFilters, readNat } from "../../firewalls/filter/read-filters.t
 import { arrivingQuery, leavingPacket } from "../../firewalls/filter/required-flows.ts";
 import { distinct } from "../../firewalls/firewall.ts";
 import { iptablesCommand } from "../../firewalls/iptables.ts";
-import { type Check, type Command, type Finding, shellLine } from "../check.ts";
+import type { Check, Command, HostProblem } from "../check.ts";
 import type { HostView } from "../host-view.ts";
 import { uplinkOf } from "../uplink.ts";
 import { containerDns, type HostUses } from "../uses.ts";
@@ -28,7 +28,6 @@ const iptablesAccept = ["-m", "comment", "--comment", "heddle", "-j", "ACCEPT"];
  */
 export const masquerade: Check<ReadFilters & { readonly outLink: string }> = {
   name: "masquerade",
-  code: "host-masquerade",
   async read(host, uses) {
     const outLink = host.isRoot && uses.directEnds?.length ? linkToPeers(host, uses) : undefined;
     return outLink === undefined ? undefined : { ...(await readNat(host, "postrouting")), outLink };
@@ -38,7 +37,7 @@ export const masquerade: Check<ReadFilters & { readonly outLink: string }> = {
     problemsOf(
       filters,
       directEnds.map(({ from, to }) => ({ ...leavingPacket(from, to, outLink), hasBenefitOfDoubt: true })),
-      "changes the source of traffic between containers, so policies on other nodes do not recognise the sender",
+      "host-masquerade",
       (found) => [exemptPools(found, pools)],
     ),
 };
@@ -46,7 +45,6 @@ export const masquerade: Check<ReadFilters & { readonly outLink: string }> = {
 /** The probes provide the evidence, and the rules provide the name. */
 export const dnsRedirect: Check<ReadFilters> = {
   name: "dns redirect",
-  code: "host-dns-redirect",
   read: (host, { probes }) =>
     host.isRoot && probes?.losses.some(({ isQuery }) => isQuery) ? readNat(host, "prerouting") : undefined,
   whyPartial,
@@ -54,7 +52,7 @@ export const dnsRedirect: Check<ReadFilters> = {
     problemsOf(
       filters,
       pools.flatMap(({ cidr }) => (cidrFamily(cidr) === 4 ? [arrivingQuery(cidr)] : [])),
-      `takes the DNS queries that containers send to ${containerDns.ip}, so Heddle does not receive them`,
+      "host-dns-redirect",
       exemptDns,
     ),
 };
@@ -75,22 +73,19 @@ function linkToPeers(host: HostView, { underlay, peers }: HostUses): string | un
 function problemsOf(
   filters: readonly PacketFilter[],
   packets: readonly Packet[],
-  effect: string,
+  code: "host-masquerade" | "host-dns-redirect",
   exempt: (found: Found) => readonly Command[],
-): Finding[] {
+): HostProblem[] {
   return filters.flatMap((filter) => {
     const found = packets.flatMap((packet) => {
       const translation = translationOf(filter, packet);
       return translation ? [{ ...translation, filter, packet }] : [];
     });
     if (!found[0]) return [];
-    return { summary: `${nameOf(found[0])} ${effect}`, fix: shellLine(distinct(found.flatMap(exempt))) };
+    const [{ action, position, trail }] = found;
+    const rule = { action, position, chain: trail.at(-1), table: filter.table, by: filter.by };
+    return { code, facts: { ...rule, dns: containerDns.ip, commands: distinct(found.flatMap(exempt)) } };
   });
-}
-
-function nameOf({ filter, action, position, trail }: Found): string {
-  const place = filter.by === "nft" ? `handle ${position}` : `number ${position} in ${filter.by}`;
-  return `the ${action} rule in chain ${trail.at(-1)} of table ${filter.table} (${place})`;
 }
 
 /** The exemption stands directly before the rule, so that earlier ones, such as those of kube-proxy, still apply. */

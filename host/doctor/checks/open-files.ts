@@ -1,5 +1,5 @@
 /** A process without free file descriptors cannot accept connections or start programs. */
-import { type Check, type Finding, fixedBy } from "../check.ts";
+import type { Check } from "../check.ts";
 
 const shareMax = 0.9;
 
@@ -11,7 +11,6 @@ export interface ProcessFiles {
 
 export const openFiles: Check<readonly ProcessFiles[]> = {
   name: "open files",
-  code: "host-open-files",
   needsRoot: true,
   read: (host, { pids }) =>
     pids.flatMap((pid) => {
@@ -22,12 +21,10 @@ export const openFiles: Check<readonly ProcessFiles[]> = {
   judge: (processes) =>
     processes
       .filter(({ open, limit }) => open > limit * shareMax)
-      .map(({ pid, open, limit }): Finding => {
+      .map(({ pid, open, limit }) => {
         const set = (value: number) => [["prlimit", `--pid=${pid}`, `--nofile=${value}:${value}`]];
-        return fixedBy(`process ${pid} of Heddle has ${open} of at most ${limit} files open`, {
-          commands: set(limit * 4),
-          reverse: set(limit),
-        });
+        const safeFix = { commands: set(limit * 4), reverse: set(limit) };
+        return { code: "host-open-files", facts: { pid, open, limit, ...safeFix }, safeFix };
       }),
 };
 

@@ -1,10 +1,9 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { isDeepStrictEqual } from "node:util";
 import { type Ip, isIp, joinHostPort, parseIp } from "../../../base/addr/index.ts";
-import { shownName } from "../../../base/text/index.ts";
-import type { Check, Finding } from "../check.ts";
+import { installCommand } from "../../../base/problems/index.ts";
+import type { Check, HostProblem } from "../check.ts";
 import type { HostView } from "../host-view.ts";
-import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
 
 export interface Listener {
@@ -17,13 +16,12 @@ export interface Listener {
   readonly pid?: number;
   /** Further processes with the same socket. systemd keeps those of Heddle, and its new children have them for a moment. */
   readonly sharers?: readonly number[];
-  /** For a program on port 53: how to keep it off the address of the containers' DNS. */
-  readonly fix?: string;
+  /** For a program on port 53: the shell commands that keep it off the address of the containers' DNS. */
+  readonly steps?: readonly string[];
 }
 
 export const ports: Check<readonly Listener[]> = {
   name: "ports",
-  code: "host-ports",
   needsRoot: true,
   read: async (host) => {
     const listeners = await readListeners(host);
@@ -33,7 +31,9 @@ export const ports: Check<readonly Listener[]> = {
       !program?.startsWith("heddle");
     if (!listeners?.some(isInTheWay)) return listeners;
     const { listenElsewhere } = await import("../name-server-fix.ts");
-    return listeners.map((each) => (isInTheWay(each) ? { ...each, fix: listenElsewhere(each, host) } : each));
+    return listeners.map((each) =>
+      isInTheWay(each) ? { ...each, steps: listenElsewhere(each, host) } : each,
+    );
   },
   // Heddle needs ss for nothing else, so a small host may lack it.
   whyUnknown: (host) => {
@@ -47,7 +47,7 @@ export const ports: Check<readonly Listener[]> = {
     const others = listeners.filter(
       ({ pid, sharers = [] }) => !uses.pids.some((own) => own === pid || sharers.includes(own)),
     );
-    return requiredPorts(uses).flatMap((each): Finding[] => {
+    return requiredPorts(uses).flatMap((each): HostProblem[] => {
       const other = others.find((listener) => conflicts(listener, each));
       return other ? [portProblem(each, other)] : [];
     });
@@ -84,19 +84,12 @@ function conflicts({ protocol, address, port, program }: Listener, required: Lis
   return address === "*" || address === required.ip || required.ip === anyAddress;
 }
 
-function portProblem({ ip, port, option }: ListenAddress, listener: Listener): Finding {
-  const { program, pid, address } = listener;
-  const who = program === undefined ? "another program" : `${shownName(program)} (process ${pid})`;
+function portProblem({ ip, port, option }: ListenAddress, listener: Listener): HostProblem {
+  const code = "host-ports";
   if (ip === containerDns.ip && port === containerDns.port)
-    return {
-      summary: `${who} listens on port 53 of ${address === "*" ? "all addresses" : address}, and containers have no DNS`,
-      fix: listener.fix ?? `kill ${pid ?? "PROCESS"}`,
-    };
-  const where = address === "*" ? `port ${port}` : `${address}:${port}`;
-  return {
-    summary: `${who} has ${where}, which Heddle listens on`,
-    fix: option ? `heddle up ${option} ${suggestion(option, ip, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
-  };
+    return { code, facts: { kind: "dns", ...listener } };
+  const other = option && `${option} ${suggestion(option, ip, port + 10)}`;
+  return { code, facts: { kind: "other", ...listener, other } };
 }
 
 function suggestion(option: string, ip: Ip, port: number): string {

@@ -4,7 +4,18 @@ import "../../declared-features.ts";
 import { type DeclaredCode, declaredCodes } from "../declared-codes.ts";
 import { document, table } from "../markdown.ts";
 
-const sections = { servers: "Servers", nodes: "Nodes", host: "Hosts", processes: "Processes" };
+const sections = {
+  servers: "Servers",
+  etcd: "etcd",
+  recovery: "Backups and recovery",
+  links: "Links",
+  nodes: "Nodes",
+  containers: "Containers",
+  paths: "Paths",
+  bgp: "BGP",
+  host: "Hosts",
+  processes: "Processes",
+};
 
 export function page(): string {
   const all = declaredCodes("problems");

@@ -1,8 +1,7 @@
 /** The problems of a member whose address is gone or has changed, and of a copy of its machine. */
 import { type Ip, isLoopback } from "../../../../base/addr/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
-import { type Problem, problemOfFault } from "../../../../base/problems/index.ts";
-import { shellWord } from "../../../../base/text/index.ts";
+import type { Problem } from "../../../../base/problems/index.ts";
 import { etcdPorts } from "./addresses.ts";
 import { type ClusterView, labelOf } from "./cluster-view.ts";
 import type { MemberRecord } from "./member-directory.ts";
@@ -10,17 +9,8 @@ import type { MemberRecord } from "./member-directory.ts";
 /** `fixedBy` is the setting that names the address. */
 export function missingAddress(address: Ip, fixedBy: string | undefined): Problem {
   const code = "address-missing";
-  if (fixedBy === undefined) {
-    const summary = isLoopback(address)
-      ? "this host has no address yet"
-      : `this host lacks its address ${address}`;
-    return { code, summary, fix: "check its link and DHCP; the server follows the next address by itself" };
-  }
-  return {
-    code,
-    summary: `this host lacks the address ${address}, which --${fixedBy} sets`,
-    fix: "give the host that address again, or replace it in the settings and restart Heddle; an address outside of a NAT belongs in --public-address",
-  };
+  if (fixedBy !== undefined) return { code, facts: { kind: "fixed", address, fixedBy } };
+  return { code, facts: { kind: "member", address, isFirst: isLoopback(address) } };
 }
 
 /** Returns a problem if this member has moved and reaches no quorum. A quorum would have recorded the new address. */
@@ -30,25 +20,16 @@ export function movedAway(
   address: Ip,
 ): Problem | undefined {
   const { sighting } = record;
-  if (sighting?.fault) return problemOfFault("servers-moved", sighting.fault);
-  if (sighting && !view.hasQuorum)
-    return {
-      code: "servers-moved",
-      summary: `this server has the new public address ${sighting.address}, and is moving there`,
-      fix: "wait a moment; if this lasts, run `heddle server ls` on another server",
-    };
+  const code = "servers-moved";
+  if (sighting?.fault) return { code, facts: { kind: "failed", ...sighting.fault } };
+  if (sighting && !view.hasQuorum) return { code, facts: { kind: "moving", address: sighting.address } };
   if (record.publicAddress) return view.hasQuorum ? undefined : outdatedAddress(record, false);
   const own = view.members.find(({ id }) => id === record.id);
   if (view.hasQuorum || !own || own.address === address) return undefined;
   const others = view.members.filter((member) => member !== own && member.state === "silent");
   if (others.length === 0) return undefined;
-  const names = others.map(labelOf).join(", ");
-  const placeholders = others.map((member) => `ADDRESS_OF_${labelOf(member)}`).join(" ");
-  return {
-    code: "servers-moved",
-    summary: `the address of this server has changed from ${own.address} to ${address}, and it does not find ${names} at ${others.map((each) => each.address).join(", ")}`,
-    fix: `if they have new addresses too, run \`heddle recover addresses ${placeholders}\` here; otherwise start them, or check the firewalls; if they are lost for good, run \`heddle recover quorum\``,
-  };
+  const [names, addresses] = [others.map(labelOf), others.map((each) => each.address)];
+  return { code, facts: { kind: "alone", from: own.address, to: address, names, addresses } };
 }
 
 /** Returns a problem if `--public-address` has changed. The other servers' ports admit only the previous address. */
@@ -57,14 +38,7 @@ export function outdatedAddress(
   hasQuorum: boolean,
 ): Problem | undefined {
   if (!publicAddress || !configuredAddress || publicAddress === configuredAddress) return undefined;
-  const command = hasQuorum
-    ? "`heddle server move` on this server"
-    : `\`heddle recover addresses ${shellWord(configuredAddress)}\` on another server`;
-  return {
-    code: "servers-moved",
-    summary: `--public-address is ${configuredAddress}, but the other servers know this one at ${publicAddress}`,
-    fix: `run ${command}, or correct the setting`,
-  };
+  return { code: "servers-moved", facts: { kind: "setting", publicAddress, configuredAddress, hasQuorum } };
 }
 
 /** Replaces the advice to start or forget a server that has claimed a new address. */
@@ -79,12 +53,8 @@ export function besideMoved(
     );
     const address = member && claimOf(member.name);
     if (!address) return problem;
-    return {
-      ...problem,
-      code: "servers-moved",
-      summary: `${member.name} has the new public address ${address}, and its etcd has not moved there yet`,
-      fix: `if this lasts, open TCP ports ${Object.values(etcdPorts).join(" and ")} between ${address} and the other servers, also at their providers`,
-    };
+    const facts = { kind: "other", name: member.name, address, ports: etcdPorts } as const;
+    return { code: "servers-moved", subject: member.name, facts };
   });
 }
 

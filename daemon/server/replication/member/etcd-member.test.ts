@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { parseIp } from "../../../../base/addr/index.ts";
 import { systemClock } from "../../../../base/clock/index.ts";
+import { shown } from "../../../../base/problems/index.ts";
 import { argumentsOf } from "../../../../base/process/index.ts";
 import { hasReplaced, type Store } from "../../../../store/index.ts";
 import { EtcdMembers } from "../../../../test/lab/etcd-members.ts";
@@ -237,7 +238,9 @@ describe("members of etcd that join, leave and fail", () => {
       const args = [joiner, directory, name, address, JSON.stringify(await lab.invite(3, 1)), "added"];
       await once(spawn(process.execPath, args, { stdio: "inherit" }), "exit");
       const fix = expect.stringContaining(`\`heddle server forget ${address}\``);
-      await until(() => expect(lab.server(1).problems()).toMatchObject([{ code: "etcd-join-stalled", fix }]));
+      await until(() =>
+        expect(lab.server(1).problems().map(shown)).toMatchObject([{ code: "etcd-join-stalled", fix }]),
+      );
       await lab.server(1).forget(address);
       await lab.settled(1, "s1 (s2)");
       await until(() => expect(lab.server(1).problems()).toEqual([]));
@@ -357,7 +360,9 @@ describe("members of etcd that join, leave and fail", () => {
       writeFileSync(database, readFileSync(database).fill(0xab, 8192));
       await lab.open(3);
       const fix = expect.stringContaining("`heddle server forget s3` on another server");
-      await until(() => expect(lab.server(3).problems()).toMatchObject([{ code: "etcd-data-damaged", fix }]));
+      await until(() =>
+        expect(lab.server(3).problems().map(shown)).toMatchObject([{ code: "etcd-data-damaged", fix }]),
+      );
       await lab.server(1).forget("s3");
       await until(() => expect(lab.causes(3)).toEqual(["removed s3"]));
       await lab.join(3, 1);
@@ -376,7 +381,9 @@ describe("members of etcd that join, leave and fail", () => {
       await lab.lose(3);
       await lab.open(2);
       const fix = expect.stringContaining("--force --gone s1 s3` on s2");
-      await until(() => expect(lab.server(2).problems()).toMatchObject([{ code: "etcd-no-quorum", fix }]));
+      await until(() =>
+        expect(lab.server(2).problems().map(shown)).toMatchObject([{ code: "etcd-no-quorum", fix }]),
+      );
       expect(await lab.force(2, ["s1", "s3"])).toBe("forced");
     });
 

@@ -9,14 +9,14 @@
  * - After a kill, the next server repeats the steps from the forced start on.
  */
 import { messageOf } from "../../../../base/errors/index.ts";
-import { describeProblem } from "../../../../base/problems/index.ts";
+import { describeProblem, recoveryCommand } from "../../../../base/problems/index.ts";
 import { createEtcdAuthority } from "./certificates.ts";
 import { refused } from "./cluster-client.ts";
 import { type ClusterView, labelOf, type MemberView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
 import type { MemberRecord } from "./member-directory.ts";
 import { admittedBy } from "./peer-access.ts";
-import { lostMembers, recordProblem, recoveryCommand } from "./problems.ts";
+import { lostMembers, recordProblem } from "./problems.ts";
 
 const action = "recover the quorum";
 /**
@@ -59,7 +59,7 @@ export function assertConfirmed(lost: readonly MemberView[], gone: readonly stri
     wrong.length > 0
       ? `${wrong.join(", ")} still responds, or is no other server`
       : `you have not confirmed the loss of ${missing.join(", ")}`;
-  throw refused(action, `${why}; if the lost servers stay off, run \`${recoveryCommand(lost)}\``);
+  throw refused(action, `${why}; if the lost servers stay off, run \`${recoveryCommand(names)}\``);
 }
 
 /** Does nothing without a request. `onForced` runs once stores can open the new cluster. @throws ETCD_START */

@@ -1,6 +1,7 @@
 /** Chooses the problems that a running server reports about its member and the cluster. */
-import { type Fault, prefixed } from "../../../../base/errors/index.ts";
-import { type Problem, type ProblemCode, problemOfFault } from "../../../../base/problems/index.ts";
+
+import type { Fault } from "../../../../base/errors/index.ts";
+import type { Problem } from "../../../../base/problems/index.ts";
 import { besideMoved, missingAddress, movedAway, outdatedAddress } from "./address-problems.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
@@ -8,7 +9,6 @@ import {
   besideRunning,
   clusterProblems,
   differentData,
-  diskProblems,
   recordProblem,
   stalledJoin,
   startProblem,
@@ -34,15 +34,15 @@ export function memberProblems(
 ): readonly Problem[] {
   const { record, options, failure, failedStarts, isDataLost } = local;
   const { path } = options.directory;
-  const own = (code: ProblemCode, fault: Fault) => [{ ...problemOfFault(code, fault), subject: record.name }];
+  const own = (problem: Problem | undefined) => (problem ? [{ ...problem, subject: record.name }] : []);
+  const failing = (facts: Fault | undefined) => own(facts && { code: "etcd-step-failing", facts });
   const final = recordProblem(record, isDataLost);
   if (final) return [final];
   const { listenAddress: address, isAddressMissing } = local;
   // The others cannot be judged from here.
-  const adrift = isAddressMissing
-    ? missingAddress(address, fixedBy)
-    : lastView && movedAway(lastView, record, address);
-  if (adrift && (isAddressMissing || failure === undefined)) return [{ ...adrift, subject: record.name }];
+  if (isAddressMissing) return own(missingAddress(address, fixedBy));
+  const adrift = lastView && movedAway(lastView, record, address);
+  if (adrift && failure === undefined) return own(adrift);
   const { why = { summary: "it waits for its turn" }, sinceMs = Number.POSITIVE_INFINITY } = blocked ?? {};
   const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
   const evidence = steward.evidence.current;
@@ -56,18 +56,16 @@ export function memberProblems(
   const others = cluster.filter(({ subject }) => subject !== record.name);
   if (failure !== undefined)
     return [startProblem(record, failure, failedStarts >= failedStartsMax, path), ...others];
-  if (record.phase === "joining")
-    return [...own("etcd-joining", prefixed("this server is joining etcd: ", why)), ...others];
-  const outdated = outdatedAddress(record, true);
+  if (record.phase === "joining") return [...own({ code: "etcd-joining", facts: why }), ...others];
   const { programProblem } = steward;
+  const { disk } = evidence;
+  const ofDisk = { name: record.name, directory: path };
   return [
-    ...diskProblems(record, evidence, path),
-    ...(isFailing ? own("etcd-step-failing", why) : []),
+    ...(disk === "ok" ? [] : own({ code: `etcd-disk-${disk}`, facts: ofDisk })),
+    ...(isFailing ? failing(why) : []),
     ...cluster,
-    ...(outdated ? [{ ...outdated, subject: record.name }] : []),
-    ...(local.access.failure ? own("etcd-step-failing", local.access.failure) : []),
-    ...(programProblem
-      ? own("etcd-no-program", prefixed("etcd runs, but a restart would fail to ", programProblem))
-      : []),
+    ...own(outdatedAddress(record, true)),
+    ...failing(local.access.failure),
+    ...own(programProblem && { code: "etcd-no-program", facts: programProblem }),
   ];
 }

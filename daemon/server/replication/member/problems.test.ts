@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { viewOf } from "../../../../test/fixtures/etcd-views.ts";
+import { worded } from "../../../../test/fixtures/worded.ts";
 import type { Evidence } from "./evidence.ts";
 import { clusterProblems } from "./problems.ts";
 
@@ -23,7 +24,7 @@ test.each<[string, string, Evidence, string[], boolean]>([
   ["a server that does not hear its own member", "s1! s2! s3!", lasting, ["etcd-no-quorum"], false],
   ["a server whose own disk stands still", "s1! s2! s3!", { ...lasting, disk: "stalled" }, [], false],
 ])("only a lasting loss of the majority leads to a force: %s", (_, view, evidence, codes, isForced) => {
-  const problems = clusterProblems(viewOf(view), { id: "s1" }, evidence);
+  const problems = clusterProblems(viewOf(view), { id: "s1" }, evidence).map(worded);
   expect(problems.map(({ code }) => code)).toEqual(codes);
   expect(problems.some(({ fix }) => fix.includes(isForced ? force : "recover"))).toBe(isForced);
 });
@@ -35,7 +36,7 @@ test("a majority that answers late has not lost its quorum", () => {
 });
 
 test("a server whose own member is silent does not advise starting itself", () => {
-  const fixAt = (id: string) => clusterProblems(viewOf("s1 s2 s3!"), { id }, recent)[0]?.fix;
+  const fixAt = (id: string) => clusterProblems(viewOf("s1 s2 s3!"), { id }, recent).map(worded)[0]?.fix;
   expect(fixAt("s1")).toContain("start that server");
   expect(fixAt("s3")).toContain("if its process etcd hangs");
 });

@@ -12,8 +12,8 @@ import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import type { Cidr } from "../../../../base/addr/index.ts";
 import { detach } from "../../../../base/defects/index.ts";
 import { faultOfMessage } from "../../../../base/errors/index.ts";
-import { type Advice, problemOfFault } from "../../../../base/problems/index.ts";
-import { count, someOf } from "../../../../base/text/index.ts";
+import type { Problem } from "../../../../base/problems/index.ts";
+import { count } from "../../../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
   type BalancedServiceItem,
@@ -136,28 +136,16 @@ export class ServiceAddresses {
     const { problem } = this.#options.balancer.status;
     if (this.#offered.length === 0 && !(problem && this.#options.publicAddresses?.entries.size)) return [];
     const [shared] = this.#shared;
-    const code = "service-addresses-failing";
-    const trouble: Advice | undefined = problem
-      ? problemOfFault(code, faultOfMessage(problem))
-      : shared
-        ? {
-            summary: `this host uses ${shared.use}, so it does not balance ${shared.pool}`,
-            fix: "start the servers with a free --service-range",
-          }
-        : this.#leftOutProblem();
-    const ok = `${count(this.#services.size, "service")} in ${this.#ranges.join(" and ")}`;
-    return [statusRow(serviceRangesName, trouble ? [{ code, ...trouble }] : [], { ok })];
-  }
-
-  #leftOutProblem(): Advice | undefined {
-    const all = [...this.#leftOut].flatMap(([service, nodes]) =>
-      nodes.map((node) => `service ${decodeURIComponent(service)} on ${node}`),
+    const leftOut = [...this.#leftOut].flatMap(([service, nodes]) =>
+      nodes.map((node) => ({ service: decodeURIComponent(service), node })),
     );
-    if (all.length === 0) return undefined;
-    return {
-      summary: `this node leaves out instances at private host addresses that it cannot reach: ${someOf(all)}`,
-      fix: "run them in containers of the fabric",
-    };
+    const code = "service-addresses-failing";
+    const problems: Problem[] = [];
+    if (problem) problems.push({ code, facts: { kind: "kernel", ...faultOfMessage(problem) } });
+    else if (shared) problems.push({ code, facts: { ...shared, kind: "shared" } });
+    else if (leftOut.length > 0) problems.push({ code, facts: { kind: "leftOut", leftOut } });
+    const ok = `${count(this.#services.size, "service")} in ${this.#ranges.join(" and ")}`;
+    return [statusRow(serviceRangesName, problems, { ok })];
   }
 
   #read({ puts, deletes }: ViewChange): void {

@@ -1,7 +1,6 @@
 /** The part that reports pods to which no policy can apply, because the agent runs without `--kubernetes`. */
 import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import { describeProblem, type Problem } from "../../../../base/problems/index.ts";
-import { count } from "../../../../base/text/index.ts";
 import { agentPart, dataplanePart } from "../../../../daemon/agent/index.ts";
 import type { Endpoint } from "../../../../plugins/index.ts";
 import { isOfCluster } from "../../../../policy/index.ts";
@@ -30,11 +29,9 @@ export function unwatchedPods(
 ): ComponentStatus[] {
   const pods = new Set(endpoints.flatMap(({ request }) => podReference(request)?.key ?? [])).size;
   if (pods === 0) return [];
-  const processes = hasClusterPolicies ? "this agent" : "the servers and agents";
   const problem: Problem = {
     code: "pods-unprotected",
-    summary: `Heddle does not enforce Kubernetes' NetworkPolicy for ${count(pods, "pod")} of this node`,
-    fix: `to enforce it, start ${processes} with --kubernetes NAME`,
+    facts: { kind: "unwatched", pods, hasClusterPolicies },
   };
   return [
     statusRow("pods", hasClusterPolicies ? [problem] : [], {

@@ -7,14 +7,15 @@
 import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
 import type { Clock } from "../../../../base/clock/index.ts";
-import { type Problem, problemOfFault } from "../../../../base/problems/index.ts";
+import { prefixed } from "../../../../base/errors/index.ts";
+import { type Problem, wordsOf } from "../../../../base/problems/index.ts";
 import type { TenantNames } from "../../../../base/tenancy/index.ts";
-import { ago, count } from "../../../../base/text/index.ts";
 import { type RightsNow, readJson, writeJson } from "../../../../daemon/agent/index.ts";
 import type { Log } from "../../../../daemon/process/index.ts";
 import { type AgentState, allRights, registrarMeta, type ServiceRecord } from "../../../../registry/index.ts";
 import type { Store } from "../../../../store/index.ts";
 import { kubernetesLimits } from "../../client/limits.ts";
+import { countedInstances } from "../../declared.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import { anyNameLabel, planCatalog } from "../../services/catalog-entries.ts";
 import type { NodeCluster } from "../part.ts";
@@ -81,15 +82,14 @@ export class CatalogSync {
     const isCurrent = this.#noteCurrent();
     const isStale = clock.monotonicMs() - this.#watchedAtMs > kubernetesLimits.watchStaleAfterMs;
     const confirmedAtMs = this.#confirmedAtMs;
-    const age = confirmedAtMs === undefined ? "before the start" : ago(clock.wallMs() - confirmedAtMs);
-    const names = new Set(records.map(({ name }) => name));
-    const counted = `${count(records.length, "instance")} of ${count(names.size, "service")} in the catalog`;
-    const kept = `${counted}, last confirmed by Kubernetes ${age}`;
+    const ageMs = confirmedAtMs === undefined ? undefined : clock.wallMs() - confirmedAtMs;
+    const synced = { instances: records.length, services: new Set(records.map(({ name }) => name)).size };
     const code = "kubernetes-failing";
-    const stale: Problem[] = isStale ? [{ code, summary: kept, fix: "see the row kubernetes" }] : [];
+    const kept: Problem = { code, facts: { kind: "stale", ...synced, ageMs } };
+    const failed = failure && ({ code, facts: { kind: "failed", ...prefixed("", failure) } } as const);
     return [
-      statusRow("kubernetes services", failure === undefined ? stale : [problemOfFault(code, failure)], {
-        ok: isCurrent ? counted : kept,
+      statusRow("kubernetes services", failed ? [failed] : isStale ? [kept] : [], {
+        ok: isCurrent ? countedInstances(synced) : wordsOf(kept).summary,
         details: { instances: records.length, isCurrent, confirmedAtMs },
       }),
     ];

@@ -5,7 +5,7 @@ import { evaluatedGroups, isNodeFact, tenantOpenings } from "../registry/index.t
 import { assertNotReserved } from "../registry/internal-records.ts";
 import { releasedAddresses } from "./conntrack/release-log.ts";
 import { furtherAddresses } from "./egress-names/further-addresses.ts";
-import { poolAddresses } from "./peers/agent/host-addresses.ts";
+import { poolAddresses } from "./peers/agent/closed-addresses.ts";
 
 const ip = parseIp("10.1.0.2");
 const facts = [

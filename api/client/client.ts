@@ -7,7 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
 import { type HttpRequest, HttpTimeout, readBody, sendRequest } from "../../base/http/index.ts";
 import { formatDuration, shellWord } from "../../base/text/index.ts";
-import type { LabelChanges, NetworkChanges, NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
+import type { NetworkChanges, NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
   AuthorityStatus,
@@ -107,10 +107,6 @@ export class ApiClient {
   /** The server draws the pools that the spec lacks. */
   createNetwork({ pools, ...spec }: NetworkSpec): Promise<NetworkRecord> {
     return this.json("POST", "/v1/heddle/networks", { ...spec, ...(pools.length > 0 && { pools }) });
-  }
-
-  labelNetwork(name: string, labels: LabelChanges): Promise<NetworkRecord> {
-    return this.updateNetwork(name, { labels });
   }
 
   updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord> {

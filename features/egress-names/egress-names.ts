@@ -18,7 +18,7 @@ import { Aliases } from "./aliases.ts";
 import { type AskedList, AskedNames } from "./asked-names.ts";
 import { type DnsClient, DnsClients } from "./dns-clients.ts";
 import { EgressReport, type Mishap } from "./egress-report.ts";
-import type { HostAddresses } from "./host-addresses.ts";
+import type { FurtherAddresses } from "./host-addresses.ts";
 import { type AppliedRanges, InsideAddresses } from "./inside-addresses.ts";
 import { egressNameLimits } from "./limits.ts";
 import { type LeasedAt, LookupFile } from "./lookup-file.ts";
@@ -32,7 +32,7 @@ export interface EgressNamesOptions {
   readonly names: Pick<ContainerNames, "at">;
   readonly view: () => Pick<FabricView, "networks" | "pools" | "nodes">;
   readonly ranges: () => AppliedRanges;
-  readonly hosts: Pick<HostAddresses, "has" | "whenKnown">;
+  readonly hosts: Pick<FurtherAddresses, "has" | "whenKnown">;
   readonly tenantAt?: (ip: Ip) => string | undefined;
   readonly leasedAtMs: LeasedAt;
   /** The zones that have name servers of their own. */

@@ -78,7 +78,7 @@ export class OwnAddresses {
   }
 }
 
-export interface HostAddressesOptions {
+export interface FurtherAddressesOptions {
   readonly client: Pick<ControlClient, "subscribe">;
   readonly clock: Clock;
   /** This node's addresses, which count also without a server. */
@@ -87,13 +87,13 @@ export interface HostAddressesOptions {
   readonly onChange: () => void;
 }
 
-export class HostAddresses {
-  readonly #options: HostAddressesOptions;
+export class FurtherAddresses {
+  readonly #options: FurtherAddressesOptions;
   #view: ViewHandle | undefined;
   #ready: Promise<unknown> | undefined;
   #ips: ReadonlySet<Ip> | undefined;
 
-  constructor(options: HostAddressesOptions) {
+  constructor(options: FurtherAddressesOptions) {
     this.#options = options;
   }
 

@@ -77,12 +77,12 @@ export const egressNamesPart = agentPart({
       return following;
     };
     const load = async () => {
-      const [{ EgressNames }, { HostAddresses }] = await Promise.all([
+      const [{ EgressNames }, { FurtherAddresses }] = await Promise.all([
         import("./egress-names.ts"),
         import("./host-addresses.ts"),
       ]);
       loaded ??= new EgressNames({
-        hosts: new HostAddresses({
+        hosts: new FurtherAddresses({
           client: connection.client,
           clock,
           own: () => own?.ips ?? [],

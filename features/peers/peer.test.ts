@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { newKeyPair, publicKeyOf } from "../../overlay/index.ts";
 import { nodeRecord } from "../../test/fixtures/api.ts";
-import { HostAddresses, poolAddresses } from "./agent/host-addresses.ts";
+import { ClosedAddresses, poolAddresses } from "./agent/closed-addresses.ts";
 import { peerLimits } from "./limits.ts";
 import { definePeerSpec, splitEndpoint } from "./peer.ts";
 import { currentRoute, defaultRoutes, type FabricRanges, printPeerFile, whyOutdated } from "./peer-file.ts";
@@ -123,7 +123,7 @@ test("by default a file has only keys that the apps accept, and leaves the resol
 });
 
 test("a node's blocks are closed until it has published its addresses, and stay open while its records are missing", () => {
-  const hosts = new HostAddresses();
+  const hosts = new ClosedAddresses();
   const prefixes = new Map([["h2", [{ network: "shop", cidr: parseCidr("10.1.0.64/26") }]]]);
   const records = poolAddresses.records("h2", [parseIp("10.1.0.64")]);
   const read = (some: readonly unknown[]) => poolAddresses.read(some.map((service) => ({ service })));

@@ -4,8 +4,8 @@ import type { Ip } from "../../../base/addr/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { type ControlClient, type ViewHandle, wireguardPeersView } from "../../../control/index.ts";
 import { wireguardPeerKeys } from "../../../registry/index.ts";
+import { poolAddresses } from "./closed-addresses.ts";
 import { readServed, type Served } from "./gateway.ts";
-import { poolAddresses } from "./host-addresses.ts";
 
 export interface FabricConnection {
   readonly client: ControlClient;

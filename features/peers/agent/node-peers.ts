@@ -16,10 +16,10 @@ import { isNodeGateway } from "../../../plugins/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { peerLimits } from "../limits.ts";
 import { changeQuestion, reserveQuestion } from "../messages.ts";
+import { ClosedAddresses, poolAddresses } from "./closed-addresses.ts";
 import { PeerGateway, type Served } from "./gateway.ts";
 import { type FabricConnection, GatewayViews } from "./gateway-views.ts";
 import { describeGateway, describePeer, failingPeers } from "./gateway-words.ts";
-import { HostAddresses, poolAddresses } from "./host-addresses.ts";
 import { peerEndpoints } from "./peer-endpoints.ts";
 import { PeerRouter } from "./router.ts";
 import type { Reach } from "./router-filter.ts";
@@ -40,7 +40,7 @@ const hostAddressesWaitMs = 1000;
 
 export async function openNodePeers(sources: Sources) {
   const { clock, node, connection, dataplane, ranges } = sources;
-  const hosts = new HostAddresses();
+  const hosts = new ClosedAddresses();
   const views = new GatewayViews(connection, node.name, () => changed());
   let records: readonly ServiceRecord[] = [];
   let isStarted = false;
@@ -138,7 +138,7 @@ async function openGateway(
 /** Returns the ranges that peers may reach, and the addresses within them that are closed to peers. */
 function reachOf(
   { clock, node, dataplane, ranges, serviceRanges }: Sources,
-  hosts: HostAddresses,
+  hosts: ClosedAddresses,
   published: ReadonlyMap<string, readonly Ip[]>,
 ): Reach {
   const all = new Map(published).set(node.name, ownAddresses(dataplane));

@@ -2,7 +2,8 @@
  * The addresses that hosts have in the pools, such as a node's source address for VXLAN. A peer must not reach them, and only
  * its own node knows each. So while the fabric has a gateway, every node publishes them.
  *
- * A gateway fails closed: until it has the records of a node, it closes all blocks of that node.
+ * A gateway fails closed: until it has the records of a node, it closes all blocks of that node. The further addresses of
+ * features/egress-names are another fact: they lie outside of the pools, and a node that has none publishes nothing.
  */
 import { type Cidr, hostCidr, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { RemotePrefix } from "../../../overlay/index.ts";
@@ -17,7 +18,7 @@ export const poolAddresses = defineNodeFact<readonly Ip[]>("poolAddresses", {
   },
 });
 
-export class HostAddresses {
+export class ClosedAddresses {
   /** The last addresses of each node. They stay while its records are missing, as they are after a restore of the store. */
   readonly #known = new Map<string, readonly Ip[]>();
   /** The nodes without records, with the time since when. */

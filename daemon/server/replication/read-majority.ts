@@ -1,7 +1,6 @@
 /** Connects the confirmation of reads by a majority (registry/majority) with this server's member of etcd, its TLS and its status. */
 import { type ComponentStatus, gauge, type Metric, problemRows } from "../../../api/index.ts";
 import { allowanceMs, type Clock } from "../../../base/clock/index.ts";
-import { shellWord, someOf } from "../../../base/text/index.ts";
 import {
   type CertificateIssuer,
   loadOtherServers,
@@ -78,15 +77,10 @@ export class ReadMajority {
   rows(): ComponentStatus[] {
     const members = this.#parts.member.lastView?.members ?? [];
     const names = members.filter(({ id }) => this.majority.absent.includes(id)).map(labelOf);
-    const [first] = names;
-    if (first === undefined) return [];
-    return problemRows("majority", [
-      {
-        code: "servers-without-majority",
-        summary: `servers ${someOf(names)} stopped at the same time, so this one answers only stale reads`,
-        fix: `start them; if ${first} is lost for good, run \`heddle server forget ${shellWord(first)}\``,
-      },
-    ]);
+    return problemRows(
+      "majority",
+      names.length > 0 ? [{ code: "servers-without-majority", facts: { names } }] : [],
+    );
   }
 
   metrics(): Metric[] {

@@ -20,10 +20,10 @@ export const declared = {
       forOwner: {},
       words: (facts: Named<"tenant" | "policy"> & { holders: readonly Named<"kind" | "id">[] }) => {
         const { tenant, policy, holders } = facts;
-        const names = holders.map(({ kind, id }) => `${kind} ${id}`);
+        const names = holders.slice(0, 2).map(({ kind, id }) => `${kind} ${id}`);
         const { kind = "", id = "" } = holders[0] ?? {};
         return {
-          summary: `${policy} grants more than tenant ${tenant} can have, without effect on ${someOf(names, 2)}`,
+          summary: `${policy} grants more than tenant ${tenant} can have, without effect on ${someOf(names, 2, holders.length)}`,
           fix: `the operator replaces it by a policy that only shares or restricts, with \`heddle acl ${shellWord(kind)} update ${shellWord(id)} --policy NAME\``,
         };
       },

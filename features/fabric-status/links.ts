@@ -1,3 +1,4 @@
+/** Examines the links to other datacenters, as the responding server sees them. Pure. */
 import type { LinkStatus } from "../../control/index.ts";
 import { fabricProblem } from "../../daemon/process/index.ts";
 import type { Findings } from "./findings.ts";

@@ -1,3 +1,10 @@
+/**
+ * Judges the policies of tenants' tokens and roles. A write is refused if it links a policy that asks for more than a tenant can
+ * have. A policy or role can also change later, and a login combines binding rules, so such links exist nevertheless. They grant
+ * nothing (tenant-rights.ts), and are reported. Pure.
+ *
+ * Cost of a report: one pass over the tokens and roles per change of an ACL record.
+ */
 import { shellWord } from "../../base/text/index.ts";
 import { type AclRecords, anonymousTokenId, type PolicyEntry, type TokenRecord } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";

@@ -38,13 +38,13 @@ export const pathProblems = {
   "path-silent": {
     explainedBy: [...losesPackets, "machine-down"],
     effect: "packets between containers are lost",
-    words: words,
+    words,
   },
   /** Large packets are lost between two nodes. */
   "path-mtu": {
     explainedBy: losesPackets,
     effect: "large packets between containers are lost",
-    words: words,
+    words,
   },
 } satisfies ProblemDeclarations;
 

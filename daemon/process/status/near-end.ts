@@ -1,3 +1,4 @@
+/** The one rule by which the status warns of a certificate or token that only a person can replace. Pure. */
 import { fabricStatusLimits } from "../limits.ts";
 
 export interface Lifetime {

@@ -6,7 +6,7 @@ import { byKind, type Counted, type Listed, type Maybe, type Named } from "../wo
 /** The default of RFC 4271, and that of most routers. A refusal does not tell the router's minimum. */
 const usualHoldTimesSeconds = [90, 180];
 
-interface Session extends Named<"state"> {
+export interface Session extends Named<"state"> {
   readonly lastError?: string | undefined;
   readonly peering: Named<"name"> & Counted<"as" | "localAs" | "holdTimeSeconds"> & { ttlSecurity?: boolean };
   readonly bgpPort: number;

@@ -20,6 +20,7 @@ export const outgrownFix =
 type Quorum = Listed<"lost"> & Maybe<"survivor"> & Flags<"isPublic" | "isOwnSilent" | "isMajorityGone">;
 type Member = Named<"name"> & Flags<"isSilent" | "isOwn" | "wasRunning"> & EtcdPorts;
 
+const placeholder = (name: string) => `ADDRESS_OF_${name}`;
 const forget = (name: string) => `run \`heddle forget ${shellWord(name)}\``;
 
 export const etcdProblems = {
@@ -55,7 +56,7 @@ export const etcdProblems = {
       }),
       alone: ({ from, to, names, addresses }: Named<"from" | "to"> & Listed<"names" | "addresses">) => ({
         summary: `the address of this server has changed from ${from} to ${to}, and it does not find ${names.join(", ")} at ${addresses.join(", ")}`,
-        fix: `if they have new addresses too, run \`heddle recover addresses ${names.map((name) => `ADDRESS_OF_${name}`).join(" ")}\` here; otherwise start them, or check the firewalls; if they are lost for good, run \`heddle recover quorum\``,
+        fix: `if they have new addresses too, run \`heddle recover addresses ${names.map(placeholder).map(shellWord).join(" ")}\` here; otherwise start them, or check the firewalls; if they are lost for good, run \`heddle recover quorum\``,
       }),
       setting: (facts: Named<"publicAddress" | "configuredAddress"> & Flags<"hasQuorum">) => {
         const command = facts.hasQuorum

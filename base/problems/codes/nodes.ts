@@ -5,7 +5,7 @@ import type { ProblemDeclarations } from "../declaration.ts";
 import type { Counted, Flags, Listed, Named } from "../wording.ts";
 import { byKind, nodesNamed, ofFault } from "../wording.ts";
 
-interface Clocks {
+export interface Clocks {
   /** The machines whose clocks are ahead of the server's; by default this host. */
   readonly others?: { readonly role: "node" | "server"; readonly names: readonly string[] };
   readonly server: string;
@@ -77,10 +77,8 @@ export const nodeProblems = {
         };
       },
       measured: ({ others, server: name, aheadMs, wrong }: Clocks) => {
-        const [node, server] = [
-          others ? nodesNamed(others.names, others.role) : "this host",
-          `server ${name}`,
-        ];
+        const node = others ? nodesNamed(others.names, others.role) : "this host";
+        const server = `server ${name}`;
         const [first, second] = wrong === "server" ? [server, node] : [node, server];
         const isAhead = aheadMs > 0 !== (wrong === "server");
         const gap = `${formatAge(Math.abs(aheadMs))} ${isAhead ? "ahead of" : "behind"}`;

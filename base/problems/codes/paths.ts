@@ -25,7 +25,9 @@ interface Path extends Counted<"fullBytes" | "overheadBytes"> {
     };
 }
 
-interface PathFault extends Partial<Counted<"lossPercent" | "sizeBytes">>, Flags<"hasRoute" | "mayBeDown"> {
+export interface PathFault
+  extends Partial<Counted<"lossPercent" | "sizeBytes">>,
+    Flags<"hasRoute" | "mayBeDown"> {
   readonly path: Path;
   readonly pinned: Named<"ip" | "mac" | "link"> | undefined;
   readonly mtuMin: number;

@@ -8,7 +8,7 @@ import { byKind, ending, ofFault } from "../wording.ts";
 
 export const plainHttpFix = "set `acl: deny` on the servers, or remove plain-http";
 
-const unitOf = (role: string) => shellWord(role === "up" ? "heddle" : `heddle-${role}`);
+const unitOf = (role: string) => (role === "up" ? "heddle" : `heddle-${role}`);
 
 type Crashes = Named<"role"> &
   Counted<"crashes" | "withinMs"> &
@@ -120,7 +120,7 @@ export const processProblems = {
     words: byKind({
       unfinished: ({ role, error }: Named<"role" | "error">) => ({
         summary: `work may be unfinished after an internal error: ${error}`,
-        fix: `restart the process, as with \`systemctl restart ${unitOf(role)}\`, and ${report}`,
+        fix: `restart the process, as with \`systemctl restart ${shellWord(unitOf(role))}\`, and ${report}`,
       }),
       contained: ({ error, calmMs }: Named<"error"> & Counted<"calmMs">) => ({
         summary: `a request or a task failed with an internal error: ${error}`,
@@ -131,7 +131,7 @@ export const processProblems = {
   /** The process has crashed or has refused its start under systemd, and does not run. Only `heddle doctor` can report this. */
   "process-ended": ({ refusal, recordPath, ...facts }: Crashes & Maybe<"refusal" | "recordPath">) => {
     const forget = recordPath === undefined ? "heddle down" : `rm ${shellWord(recordPath)}`;
-    const start = `start it with \`systemctl start ${unitOf(facts.role)}\`, or run \`${forget}\` if it is no longer needed`;
+    const start = `start it with \`systemctl start ${shellWord(unitOf(facts.role))}\`, or run \`${forget}\` if it is no longer needed`;
     const [state, advice] =
       refusal === undefined
         ? [`it ${crashWords(facts)}`, whereToLook(facts)]
@@ -174,7 +174,7 @@ export function crashWords({ crashes, withinMs, mayBeMore, wasKilled, error }: C
 }
 
 function whereToLook({ role, wasKilled }: Crashes): string {
-  const log = `\`journalctl -u ${unitOf(role)}\``;
+  const log = `\`journalctl -u ${shellWord(unitOf(role))}\``;
   return wasKilled
     ? `find out what ended it with ${log} and \`journalctl -k\`, which shows a lack of memory`
     : `report the error with its stack trace from ${log}`;

@@ -13,7 +13,7 @@ type Template = Named<"token"> & Maybe<"tenant">;
 type Redundancy = Named<"engine"> &
   Counted<"present" | "members" | "answering" | "unasked"> & { servers: number | undefined };
 
-interface Setting {
+export interface Setting {
   readonly name: string;
   readonly servers: readonly { readonly name: string; readonly settings: Named<string> | undefined }[];
 }

@@ -161,7 +161,8 @@ function problem(by: Firewall, blocked: readonly Blocked[]): HostProblem[] {
   const opensNothing =
     cautions.length === 0 &&
     overruled.every(({ flow: { kind } }) => kind === "replies" || kind === "loopback");
-  const [purposes, chains] = [blocked.map(({ flow }) => flow.purpose), overruled.map(({ chain }) => chain)];
+  const purposes = blocked.map(({ flow }) => flow.purpose);
+  const chains = overruled.map(({ chain }) => chain);
   const facts = { kind: "blocks", name: by.name, purposes, chains, cautions, ...fix } as const;
   const blockedRanges = [...new Set(blocked.flatMap(({ flow }) => flow.range ?? []))];
   return [

@@ -28,7 +28,8 @@ export function movedAway(
   if (view.hasQuorum || !own || own.address === address) return undefined;
   const others = view.members.filter((member) => member !== own && member.state === "silent");
   if (others.length === 0) return undefined;
-  const [names, addresses] = [others.map(labelOf), others.map((each) => each.address)];
+  const names = others.map(labelOf);
+  const addresses = others.map((each) => each.address);
   return { code, facts: { kind: "alone", from: own.address, to: address, names, addresses } };
 }
 

@@ -61,7 +61,9 @@ export function memberProblems(
   const { disk } = evidence;
   const ofDisk = { name: record.name, directory: path };
   return [
-    ...(disk === "ok" ? [] : own({ code: `etcd-disk-${disk}`, facts: ofDisk })),
+    ...(disk === "ok"
+      ? []
+      : own({ code: disk === "slow" ? "etcd-disk-slow" : "etcd-disk-stalled", facts: ofDisk })),
     ...(isFailing ? failing(why) : []),
     ...cluster,
     ...own(outdatedAddress(record, true)),

@@ -25,7 +25,9 @@ interface Path extends Counted<"fullBytes" | "overheadBytes"> {
     };
 }
 
-interface PathFault extends Partial<Counted<"lossPercent" | "sizeBytes">>, Flags<"hasRoute" | "mayBeDown"> {
+export interface PathFault
+  extends Partial<Counted<"lossPercent" | "sizeBytes">>,
+    Flags<"hasRoute" | "mayBeDown"> {
   readonly path: Path;
   readonly pinned: Named<"ip" | "mac" | "link"> | undefined;
   readonly mtuMin: number;
@@ -38,13 +40,13 @@ export const pathProblems = {
   "path-silent": {
     explainedBy: [...losesPackets, "machine-down"],
     effect: "packets between containers are lost",
-    words: words,
+    words,
   },
   /** Large packets are lost between two nodes. */
   "path-mtu": {
     explainedBy: losesPackets,
     effect: "large packets between containers are lost",
-    words: words,
+    words,
   },
 } satisfies ProblemDeclarations;
 

@@ -16,7 +16,7 @@ import { type ApiRequest, type ApiResponse, isByteStream } from "../http/request
 import type { Confirmation, Route } from "../http/route.ts";
 import { isRemoteRead, isStale, isTooStale } from "./read-mode.ts";
 
-/** Forgetting a lost server is the way out when no majority answers. */
+/** Forgetting a lost server is the way out when no majority answers, and one may not be enough. */
 const forgetPath = "/v1/heddle/servers/*";
 
 /** Returns the routes of a server with their confirmations. */
@@ -36,9 +36,11 @@ export function confirmed(routes: readonly Route[], server: ServerBackends): rea
     path !== "/v1/session/create" &&
     (acl === undefined ? !path.endsWith("/kv/*") : method !== "PUT" || path !== "/v1/kv/*");
 
+  const majorityFor = ({ path }: Route) => (path === forgetPath ? undefined : majority());
+
   const confirmationOf = (route: Route): Confirmation => ({
     before: ({ method }: ApiRequest, query) => {
-      const servers = route.path === forgetPath ? undefined : majority();
+      const servers = majorityFor(route);
       // The handler of a stale transaction confirms if it finds a write.
       const isRead = isGet(method) || (route.path === "/v1/txn" && isStale(query));
       const isNeeded = isRead
@@ -47,7 +49,7 @@ export function confirmed(routes: readonly Route[], server: ServerBackends): rea
       return isNeeded ? (servers?.confirm() ?? registry.barrier()) : undefined;
     },
     after: ({ method }, query, answer) => {
-      const servers = majority();
+      const servers = majorityFor(route);
       if (!servers || (isGet(method) && !isNeededToRead(route, query))) return answer;
       const spread = () => (isGet(method) ? servers.spread() : servers.spread()?.catch(unacknowledged));
       return Promise.resolve(answer).then(

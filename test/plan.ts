@@ -105,6 +105,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
     "test/long/frr.test.ts",
     "test/long/kept-sockets.test.ts",
     "test/long/learned-servers.test.ts",
+    "test/long/majority-reads.test.ts",
     "test/long/package-upgrade.test.ts",
     "test/long/survive.test.ts",
   ],

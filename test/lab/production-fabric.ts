@@ -12,7 +12,7 @@
  * host name, machine id and /etc/heddle. test/long/production.test.ts compares the settings with those of the real commands.
  */
 import { randomBytes, randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import type { ServerList } from "../../api/index.ts";
@@ -30,15 +30,16 @@ import { askApi, componentsOf } from "./local-api.ts";
 import { type ClusterSpec, TestCluster } from "./test-cluster.ts";
 
 export interface ProductionSpec extends Partial<ClusterSpec> {
-  /** Name of each host → its segment. The first three are the servers. */
+  /** Name of each host → its segment. The first ones are the servers. */
   readonly hosts?: ClusterSpec["hosts"];
+  /** An odd number; default 3. */
+  readonly serverCount?: number;
   /** The `heddle` command that all machines start with, such as that of the previous release. */
   readonly program?: string;
 }
 
 export type ProductionCluster = TestCluster<ProductionFabric>;
 
-const serverCount = 3;
 const ofNewNode = { "fast-path": "true" };
 const furtherServer = { grpc: "[::]:8502", acl: "deny", https: "0.0.0.0:8501", ...ofNewNode };
 
@@ -61,10 +62,17 @@ const ownMachine = ["unshare", "--uts", "--mount", "--propagation", "slave", "sh
 /** Each site of a `DistantLab` has a /26 of public addresses. */
 const siteOf = ({ publicAddress }: Host) => publicAddress && cidrFromIp(parseIp(publicAddress), 26);
 
-/** Resolves when the three servers vote, every agent is connected, and the network `demo` exists. */
-export function openProduction({ program, ...spec }: ProductionSpec = {}): Promise<ProductionCluster> {
+/** Resolves when all servers vote, every agent is connected, and the network `demo` exists. */
+export function openProduction({
+  program,
+  serverCount,
+  ...spec
+}: ProductionSpec = {}): Promise<ProductionCluster> {
   const hosts = spec.hosts ?? { s1: 1, s2: 1, s3: 1, n1: 2 };
-  return TestCluster.openWith({ ...spec, hosts }, (first) => new ProductionFabric(first, program));
+  return TestCluster.openWith(
+    { ...spec, hosts },
+    (first) => new ProductionFabric(first, program, serverCount),
+  );
 }
 
 export class ProductionFabric extends LabFabric {
@@ -72,13 +80,15 @@ export class ProductionFabric extends LabFabric {
   /** The `heddle` command of each machine's next start, where it differs from that of the first start. */
   readonly programs = new Map<Host, string>();
   readonly #program: readonly string[];
+  readonly #serverCount: number;
   readonly #processes = new Map<Host, Background>();
   readonly #started: (readonly [name: string, process: Background])[] = [];
   #servers: readonly Host[] = [];
   #serverOptions: readonly string[] = [];
 
-  constructor(first: Host, program?: string) {
+  constructor(first: Host, program?: string, serverCount = 3) {
     super(first, randomUUID());
+    this.#serverCount = serverCount;
     this.#program = program ? [program] : heddleCommand();
   }
 
@@ -91,6 +101,7 @@ export class ProductionFabric extends LabFabric {
     serverOptions: readonly string[],
     agentOptions: (host: Host) => readonly string[],
   ): Promise<void> {
+    const serverCount = this.#serverCount;
     if (hosts.length < serverCount) throw new Error(`a production fabric needs ${serverCount} hosts`);
     this.#servers = hosts.slice(0, serverCount);
     this.#serverOptions = serverOptions;
@@ -135,20 +146,27 @@ export class ProductionFabric extends LabFabric {
     if (pid !== undefined) sendSignal(pid, "SIGKILL");
   }
 
+  /** Makes a killed host an empty machine, which joins at its next start. */
+  wipe({ dataDir, runDir }: Host): void {
+    rmSync(join(dataDir, "../etc"), { recursive: true });
+    for (const folder of [dataDir, runDir])
+      for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+  }
+
   /** Rewrites a server's /etc/heddle/heddle.yaml, where undefined removes a key. It applies from the next start on. */
   configure(host: Host, changes: Readonly<Record<string, unknown>>): void {
     const file = join(host.dataDir, "../etc/heddle/heddle.yaml");
     writeFileSync(file, stringify({ ...parse(readFileSync(file, "utf8")), ...changes }));
   }
 
-  /** Waits until each server reports that the fabric survives the loss of a machine. */
+  /** Waits until each server reports that the fabric survives the loss of a minority of them. */
   async whole(): Promise<void> {
     for (const host of this.#servers)
       await waitFor(
-        `three voters on ${host.name}`,
+        `${this.#serverCount} voters on ${host.name}`,
         () =>
-          askApi<ServerList>(host, "servers").lossesSurvived === 1 &&
-          hasRecordedVoters(componentsOf(host), 3),
+          askApi<ServerList>(host, "servers").lossesSurvived === (this.#serverCount - 1) / 2 &&
+          hasRecordedVoters(componentsOf(host), this.#serverCount),
       );
   }
 

@@ -14,7 +14,29 @@ const lostMax = 6;
 /** A key is retired after this many operations. */
 const operationsMax = 400;
 const calmBurstsMax = 50;
-const kinds = ["get", "get", "get", "put", "put", "cas", "cas", "cas", "delete", "log", "burst"] as const;
+const usualKinds = [
+  "get",
+  "get",
+  "get",
+  "put",
+  "put",
+  "cas",
+  "cas",
+  "cas",
+  "delete",
+  "log",
+  "burst",
+] as const;
+
+/** `watch` is a blocking query for a change of the value that the client has seen last. */
+type Kind = (typeof usualKinds)[number] | "watch";
+
+export interface KeysOptions {
+  /** The operations from which a client draws. */
+  readonly kinds?: readonly Kind[];
+  /** The start of the registers' keys, below which the store must be empty. */
+  readonly prefix?: string;
+}
 
 export type Outcome = "ok" | "fail" | "unknown";
 
@@ -63,7 +85,7 @@ export async function attempt(
 }
 
 /** A key that several clients use at once. */
-interface Register {
+export interface Register {
   readonly key: string;
   readonly history: Operation[];
   lost: number;
@@ -90,12 +112,20 @@ export class Keys {
   readonly #keyCreatedAt = new Map<number, string>();
   readonly #active: Register[] = [];
   readonly #indexes = new Map<string, Value>();
+  readonly #kinds: readonly Kind[];
+  readonly #prefix: string;
   #values = 0;
   #reads = 0;
   #ending = false;
 
-  constructor(tally: Tally, registers: number) {
+  constructor(
+    tally: Tally,
+    registers: number,
+    { kinds = usualKinds, prefix = "register/" }: KeysOptions = {},
+  ) {
     this.tally = tally;
+    this.#kinds = kinds;
+    this.#prefix = prefix;
     for (let index = 0; index < registers; index++) this.#active.push(this.#newRegister());
   }
 
@@ -114,7 +144,7 @@ export class Keys {
         this.#active[at] = this.#newRegister();
         continue;
       }
-      const kind = pick(random, kinds);
+      const kind = pick(random, this.#kinds);
       const invokedMs = nowMs();
       const outcome = await this.#do(kind, api, register, seen);
       this.tally.add(kind, outcome, invokedMs);
@@ -145,20 +175,36 @@ export class Keys {
     return missing;
   }
 
-  #do(kind: string, api: ApiClient, register: Register, seen: Map<Register, Seen>): Promise<Outcome> {
+  /** Reads outside of a client's turns. Without a query, default and consistent reads alternate. */
+  read(api: ApiClient, register: Register, query?: string): Promise<Outcome> {
+    return this.#get(api, register, new Map(), query);
+  }
+
+  /** Writes a new value outside of a client's turns. */
+  write(api: ApiClient, register: Register): Promise<Outcome> {
+    return this.#write(api, register, this.#newValue());
+  }
+
+  #do(kind: Kind, api: ApiClient, register: Register, seen: Map<Register, Seen>): Promise<Outcome> {
     if (kind === "get") return this.#get(api, register, seen);
     if (kind === "put") return this.#write(api, register, this.#newValue());
     if (kind === "delete") return this.#write(api, register, undefined);
     if (kind === "log") return this.#log(api);
     if (kind === "burst") return this.#burst(api, seen);
     const before = seen.get(register);
+    if (kind === "watch") return this.#get(api, register, seen, `?index=${before?.index || 1}&wait=300ms`);
     return before ? this.#cas(api, register, before) : this.#get(api, register, seen);
   }
 
-  async #get(api: ApiClient, register: Register, seen: Map<Register, Seen>): Promise<Outcome> {
+  async #get(
+    api: ApiClient,
+    register: Register,
+    seen: Map<Register, Seen>,
+    query?: string,
+  ): Promise<Outcome> {
     const invokedMs = performance.now();
     // Default reads promise the same as consistent ones, so both are part of one history.
-    const mode = this.#reads++ % 2 === 0 ? "" : "?consistent";
+    const mode = query ?? (this.#reads++ % 2 === 0 ? "" : "?consistent");
     const answer = await attempt(() => api.exchange("GET", `/v1/kv/${register.key}${mode}`));
     // A read without a response proves nothing.
     if (typeof answer === "string" || (answer.status !== 200 && answer.status !== 404)) return "fail";
@@ -228,7 +274,7 @@ export class Keys {
   }
 
   #newRegister(): Register {
-    const register: Register = { key: `register/${this.registers.length}`, history: [], lost: 0 };
+    const register: Register = { key: `${this.#prefix}${this.registers.length}`, history: [], lost: 0 };
     this.registers.push(register);
     return register;
   }

@@ -39,6 +39,7 @@ type Fault = (victim: Host) => Promise<() => unknown>;
 const controlPort = 8502;
 /** Time for the reads at lagging servers. They stop answering after a second, when their links to the other server close. */
 const laggingReadsMs = 300;
+const laggingAttemptsMax = 5;
 
 /** Sends the bytes with a node's certificate, and prints the protocol that was agreed and the server's reaction. */
 const askAsNode = `
@@ -167,6 +168,12 @@ async function readsBehind(ahead: Host): Promise<boolean> {
   return hasLagged;
 }
 
+/** `waitFor` would retry after a stale read too. */
+async function holdsBackAt(ahead: Host): Promise<void> {
+  for (let attempt = 0; attempt < laggingAttemptsMax; attempt++) if (await readsBehind(ahead)) return;
+  throw new Error("the lagging servers answered no read");
+}
+
 async function printedFix(survivor: Host): Promise<string> {
   return waitFor("the problem servers-without-majority", async () => {
     const problems = (await api(survivor).status()).components.flatMap(({ problems = [] }) => problems);
@@ -227,7 +234,7 @@ describe("three servers", () => {
   });
 
   test("hold back a write and a woken query while two of them lag", async () => {
-    while (!(await readsBehind(cluster.host("s1"))));
+    await holdsBackAt(cluster.host("s1"));
   });
 
   test.each([
@@ -335,7 +342,7 @@ describe("five servers", () => {
   useFabric({ hosts: { s1: 1, s2: 1, s3: 1, s4: 1, s5: 1, n1: 2 }, serverCount: 5 });
 
   test("hold back a write and a woken query while four of them lag", async () => {
-    while (!(await readsBehind(cluster.host("s1"))));
+    await holdsBackAt(cluster.host("s1"));
   });
 
   test.each([

@@ -33,7 +33,7 @@ type Kind = (typeof usualKinds)[number] | "watch";
 
 export interface KeysOptions {
   /** The operations from which a client draws. */
-  readonly kinds?: readonly Kind[];
+  readonly kinds?: readonly [Kind, ...Kind[]];
   /** The start of the registers' keys, below which the store must be empty. */
   readonly prefix?: string;
 }
@@ -112,7 +112,7 @@ export class Keys {
   readonly #keyCreatedAt = new Map<number, string>();
   readonly #active: Register[] = [];
   readonly #indexes = new Map<string, Value>();
-  readonly #kinds: readonly Kind[];
+  readonly #kinds: readonly [Kind, ...Kind[]];
   readonly #prefix: string;
   #values = 0;
   #reads = 0;

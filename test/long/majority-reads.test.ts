@@ -143,7 +143,8 @@ async function readsBehind(ahead: Host): Promise<boolean> {
   await untilByMajority(cluster, 1);
   const keys = newKeys(1);
   const [register] = keys.registers as [Register];
-  const [client, lagging] = [api(ahead), othersThan(ahead)];
+  const client = api(ahead);
+  const lagging = othersThan(ahead);
   const readAll = () => Promise.all(lagging.map((host) => keys.read(api(host), register)));
   const staleIndex = async () =>
     (await client.send("GET", `/v1/kv/${register.key}?stale`)).headers["x-consul-index"];
@@ -224,7 +225,8 @@ describe("three servers", () => {
   });
 
   test("take no revisions from a node", async () => {
-    const [node, server] = [cluster.host("n1"), cluster.host("s1")];
+    const node = cluster.host("n1");
+    const server = cluster.host("s1");
     const identity = join(node.dataDir, "identity/identity.json");
     const note = encodeFrame(Buffer.from(JSON.stringify(["n1", 0, 0]))).toString("hex");
     const ask = (protocol: string) =>

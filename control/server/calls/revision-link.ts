@@ -7,6 +7,7 @@
 import type { Socket } from "node:net";
 import { connect } from "node:tls";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { guardEvents } from "../../../base/defects/index.ts";
 import { encodeFrame, FrameReader } from "../../../base/grpc/index.ts";
 import type { OpenLink, RevisionNote } from "../../../registry/index.ts";
 import { socketAddress } from "../../grpc/address.ts";
@@ -37,7 +38,10 @@ export async function openRevisionLink(address: string, options: LinkOptions): P
   const { clock, tls, own, other, silenceMs } = options;
   const place = socketAddress(address);
   const socket = connect({ ...place, ...tls, servername: serverName, ALPNProtocols: [revisionsProtocol] });
-  const close = () => void socket.destroy();
+  guardEvents("read the notes of another server", socket);
+  const close = () => {
+    socket.destroy();
+  };
   const waiting: { readonly resolve: (note?: RevisionNote) => void; readonly overdue: Timer }[] = [];
   const settle = (note?: RevisionNote) => {
     const question = waiting.shift();
@@ -68,17 +72,22 @@ function readNotes(socket: Socket, take: (note: RevisionNote) => void): void {
   const frames = new FrameReader(noteBytesMax);
   socket.setKeepAlive(true, keepAliveMs).on("data", (chunk: Buffer) => {
     try {
-      for (const frame of frames.read(chunk)) take(noteIn(frame));
+      for (const frame of frames.read(chunk)) {
+        const note = noteIn(frame);
+        if (note) take(note);
+        else socket.destroy();
+        if (socket.destroyed) break;
+      }
     } catch {
       socket.destroy();
     }
   });
 }
 
-/** @throws if the frame holds no note */
-function noteIn(frame: Buffer): RevisionNote {
+/** Returns undefined if the frame holds no note. @throws if it holds no JSON array */
+function noteIn(frame: Buffer): RevisionNote | undefined {
   const [process, term, revision] = JSON.parse(frame.toString()) as unknown[];
   if (typeof process !== "string" || !Number.isSafeInteger(term) || !Number.isSafeInteger(revision))
-    throw new TypeError("not a note");
+    return undefined;
   return [process, Number(term), Number(revision)];
 }

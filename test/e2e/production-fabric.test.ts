@@ -5,8 +5,9 @@ import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { parse } from "yaml";
 import type { FabricStatus } from "../../api/index.ts";
-import { argumentsOf, sendSignal } from "../../base/process/index.ts";
+import { sendSignal } from "../../base/process/index.ts";
 import { pinnedEtcd } from "../../packaging/etcd-package.ts";
+import { etcdCallsAt } from "../lab/etcd-calls.ts";
 import { freeze } from "../lab/freeze.ts";
 import type { Host } from "../lab/host.ts";
 import { askApi } from "../lab/local-api.ts";
@@ -37,16 +38,6 @@ test("three servers vote, all four machines are nodes under their host names, an
   );
   for (const host of cluster.hosts) await expect.poll(() => problemsAt(host), { interval: 500 }).toEqual([]);
 });
-
-/** Returns the calls that the member on this host has begun. A stream counts once. */
-function etcdCallsAt(host: Host): number {
-  const words = argumentsOf(cluster.fabric.etcdPid(host) ?? 0);
-  const flag = (name: string) => words.find((word) => word.startsWith(`--${name}=`))?.split("=")[1] ?? "";
-  const tls = ["--cacert", flag("trusted-ca-file"), "--cert", flag("cert-file"), "--key", flag("key-file")];
-  const metrics = host.run(["curl", "-fsS", ...tls, `${flag("listen-client-urls")}/metrics`]);
-  const counts = [...metrics.matchAll(/^grpc_server_started_total\S* (\S+)/gm)];
-  return counts.reduce((sum, [, calls]) => sum + Number(calls), 0);
-}
 
 test("three idle servers make at most ten calls to etcd per second", async () => {
   const calls = () => cluster.fabric.servers.reduce((sum, host) => sum + etcdCallsAt(host), 0);

@@ -1,9 +1,7 @@
 /** The cost of a fabric that nobody uses, as sums over all its processes. Source: proc(5). */
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { etcdPorts } from "../../../daemon/server/replication/member/addresses.ts";
-import type { Host } from "../../lab/host.ts";
+import { etcdCallsAt } from "../../lab/etcd-calls.ts";
 import { memoryOf } from "../fanout/processes.ts";
 import { type BenchRow, benchRow, type RowSpec } from "../result.ts";
 import type { BenchFabric } from "./fabric.ts";
@@ -81,21 +79,8 @@ function counterIn(file: string, name: string): number {
   return Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(readFileSync(file, "utf8"))?.[1]);
 }
 
-/** Returns the number of gRPC calls that all members have received. A stream counts once. */
 function callsToEtcd({ servers }: BenchFabric): number {
-  const counters = servers.flatMap((host) => [
-    ...metricsOf(host).matchAll(/^grpc_server_started_total\S* (\S+)/gm),
-  ]);
-  if (counters.length === 0)
-    throw new Error("count the calls to etcd: its metrics lack grpc_server_started_total");
-  return sum(counters.map(([, count]) => Number(count)));
-}
-
-function metricsOf(host: Host): string {
-  const file = (name: string) => join(host.dataDir, "etcd", name);
-  const tls = ["--cacert", file("ca.pem"), "--cert", file("member.pem"), "--key", file("member.key")];
-  const url = `https://${host.address}:${etcdPorts.client}/metrics`;
-  return host.run(["curl", "-fsS", "--noproxy", "*", "--http1.1", ...tls, url]);
+  return sum(servers.map(etcdCallsAt));
 }
 
 function sum(values: readonly number[]): number {

@@ -72,9 +72,10 @@ export class DiskWatch {
   }
 
   async #readMetrics(): Promise<string> {
-    const { listenAddress: address, options } = this.#local;
+    const { listenAddress: address, process, options } = this.#local;
+    const target = { url: `${clientUrl(address)}/metrics`, socketPath: process.httpSocketPath };
     const request = { ...(await this.#local.credentials()), agent: false, timeoutMs: options.limits.probeMs };
-    return String(await readBody(await sendRequest({ ...request, url: `${clientUrl(address)}/metrics` })));
+    return String(await readBody(await sendRequest({ ...request, ...target })));
   }
 
   #tryFlush(): void {

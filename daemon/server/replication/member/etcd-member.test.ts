@@ -393,7 +393,8 @@ describe("members of etcd that join, leave and fail", () => {
       const [program = "", ...flags] = argumentsOf(lab.pid(2) ?? 0);
       await lab.lose(2);
       const published = async () => (await lab.server(1).members()).members[1]?.address;
-      spawn(program, [...flags, "--advertise-client-urls=https://127.0.24.22:8504"], { stdio: "ignore" });
+      const copy = [...flags, "--advertise-client-urls=https://127.0.24.22:8504"];
+      spawn(program, copy, { cwd: lab.options(2).directory, stdio: "ignore" });
       await until(async () => expect(await published()).toBe("127.0.24.22"));
       await lab.open(2);
       await until(async () => expect(await published()).toBe("127.0.24.2"));

@@ -21,15 +21,15 @@ import type { Clock } from "../../../../base/clock/index.ts";
 import { guardEvents } from "../../../../base/defects/index.ts";
 import { FabricError } from "../../../../base/errors/index.ts";
 import { argumentsOf, findProcess, sendSignal } from "../../../../base/process/index.ts";
-import { parseJson } from "../../../../base/text/index.ts";
+import { compareVersions, parseJson } from "../../../../base/text/index.ts";
 import { addressIn, assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
 import { isNearQuota, type MemberLimits } from "./limits.ts";
 import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
-import { etcdEnvironment } from "./program.ts";
+import { type EtcdProgram, etcdEnvironment } from "./program.ts";
 import { hostHas } from "./whereabouts.ts";
 
 export interface Launch {
-  readonly program: string;
+  readonly program: EtcdProgram;
   readonly name: string;
   /** The address on which etcd listens, and the one that it has in the cluster. */
   readonly address: Ip;
@@ -48,6 +48,13 @@ const pollMs = 20;
 /** etcd reserves this much for each file of its write-ahead log. */
 const logSegmentBytes = 64_000_000;
 const portAttemptsMax = 25;
+/**
+ * The socket for metrics and health. Without HTTP on the port for clients, etcd serves gRPC there with less work. The name is
+ * relative to the member's directory, whose path may be too long for a socket, and has the form HOST:PORT for older releases.
+ */
+const httpSocket = "http.sock:0";
+const httpFlag = `--listen-client-http-urls=unixs://${httpSocket}`;
+const httpFlagSince = "3.5.8";
 
 export class EtcdProcess {
   readonly #directory: MemberDirectory;
@@ -83,6 +90,11 @@ export class EtcdProcess {
     return /HTTPS_PROXY=([^\0]+)/.exec(textOf(`/proc/${this.#pid}/environ`))?.[1];
   }
 
+  /** The path at which the running etcd serves HTTP; undefined if it does so on its port for clients. */
+  get httpSocketPath(): string | undefined {
+    return this.#has(httpFlag) ? `/proc/${this.#pid}/cwd/${httpSocket}` : undefined;
+  }
+
   /** True if the file that the running etcd was started from is gone (proc_pid_exe(5)). */
   get isReplaced(): boolean {
     try {
@@ -109,10 +121,11 @@ export class EtcdProcess {
       this.rotateLog(0);
       // After a reboot, the other servers get their time to start.
       rmSync(this.#directory.outage, { force: true });
-      const child = spawn(launch.program, this.#arguments(launch), {
-        cwd: "/",
+      const child = spawn(launch.program.path, this.#arguments(launch), {
+        cwd: this.#directory.path,
         detached: true,
-        env: { ...etcdEnvironment, HTTPS_PROXY: launch.proxy },
+        // A second thread mostly searches for work (docs/internals/decisions/servers.md#flags-of-etcd).
+        env: { ...etcdEnvironment, GOMAXPROCS: "1", HTTPS_PROXY: launch.proxy },
         stdio: ["ignore", log, log],
       });
       guardEvents("watch etcd", child).once("exit", onExit).unref();
@@ -201,7 +214,7 @@ export class EtcdProcess {
     return `--quota-backend-bytes=${this.#limits.databaseBytesMax * (isFullLearner ? 2 : 1)}`;
   }
 
-  #arguments({ name, address, advertised, tls, others, isLearner, flags }: Launch): string[] {
+  #arguments({ program, name, address, advertised, tls, others, isLearner, flags }: Launch): string[] {
     const { caFile, certFile, keyFile } = tls;
     const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
     // A host may have a private link beside its public one.
@@ -210,6 +223,7 @@ export class EtcdProcess {
       `--name=${name}`,
       this.#marker,
       `--listen-client-urls=${listening.map(clientUrl).join()}`,
+      ...(compareVersions(program.version, httpFlagSince) >= 0 ? [httpFlag] : []),
       `--advertise-client-urls=${clientUrl(advertised)}`,
       `--listen-peer-urls=${listening.map(peerUrl).join()}`,
       `--initial-advertise-peer-urls=${peerUrl(advertised)}`,
@@ -223,6 +237,8 @@ export class EtcdProcess {
         `${side}key-file=${keyFile}`,
       ]),
       "--pre-vote",
+      "--heartbeat-interval=200",
+      "--backend-batch-interval=1s",
       "--snapshot-count=10000",
       "--auto-compaction-mode=periodic",
       `--auto-compaction-retention=${this.#limits.historyMinutes}m`,

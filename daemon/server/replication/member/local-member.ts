@@ -276,7 +276,7 @@ export class LocalMember {
 
   /** A running etcd ends only when the next one has a program. @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN */
   async restart(flags: readonly string[] = []): Promise<void> {
-    const { path: program } = await this.program();
+    const program = await this.program();
     // On an address that is gone, etcd would wait for its connections until it is killed anyway.
     const { pid } = this.process;
     if (pid !== undefined && this.process.address !== this.#address) sendSignal(pid, "SIGKILL");

@@ -123,6 +123,8 @@ export const controlClientLimits = {
    * heartbeats. It doubles after each loss by silence, up to half of the server's `deadAfterMs`.
    */
   silenceMinMs: 750,
+  /** Interval between heartbeats while the agent sends nothing else to a nearby server, unless that server asks for a longer one. */
+  heartbeatIdleMs: 1000,
   /** A connection that lasted this long resets the silence timeout to its minimum. */
   calmAfterMs: 60_000,
   /** Maximum time after the agent's start or the loss of a connection during which requests wait for a server. */

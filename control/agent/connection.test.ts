@@ -4,11 +4,20 @@ import { expect, test } from "vitest";
 import type { Clock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { controlClientLimits } from "../limits.ts";
-import { HelloSchema, type ServerMessage, ServerMessageSchema } from "../proto/gen/fabric_pb.ts";
+import {
+  HelloSchema,
+  ReportSchema,
+  type ServerMessage,
+  ServerMessageSchema,
+} from "../proto/gen/fabric_pb.ts";
 import type { Channel, SessionCall } from "./channel.ts";
 import { Connection } from "./connection.ts";
+import { SilenceTimeout } from "./silence-timeout.ts";
 
-async function welcomed(silenceTimeoutMs: () => number) {
+async function welcomed(
+  silenceTimeoutMs: (intervalMs: number, deadAfterMs: number) => number,
+  deadAfterMs = 6000,
+) {
   const clock = new ManualClock();
   let stalledUntilMs = 0;
   const stalling: Clock = {
@@ -28,16 +37,21 @@ async function welcomed(silenceTimeoutMs: () => number) {
   const stallUntil = (atMs: number) => {
     stalledUntilMs = atMs;
   };
-  const value = { heartbeatIntervalMs: 250, deadAfterMs: 6000 };
+  const value = { heartbeatIntervalMs: 250, deadAfterMs };
   const welcome = create(ServerMessageSchema, { kind: { case: "welcome", value } });
   const nothing = () => undefined;
   let receive: (message: ServerMessage) => void = nothing;
+  const server = { heartbeats: 0, answers: false };
   const session: SessionCall = {
     read(reader) {
       receive = (message) => reader.message(message);
       receive(welcome);
     },
-    write: nothing,
+    write({ kind }) {
+      if (kind.case !== "heartbeat") return;
+      server.heartbeats += 1;
+      if (server.answers) clock.setTimer(1, () => answer(kind.value.sequence));
+    },
     end: nothing,
     cancel: nothing,
     isCongested: false,
@@ -56,7 +70,7 @@ async function welcomed(silenceTimeoutMs: () => number) {
   await connection.open(create(HelloSchema));
   const answer = (sequence: bigint) =>
     receive(create(ServerMessageSchema, { kind: { case: "heartbeat", value: { sequence } } }));
-  return { clock, connection, answer, stallUntil, receiveData: () => onData() };
+  return { clock, connection, server, answer, stallUntil, receiveData: () => onData() };
 }
 
 test("a connection is lost after its silence timeout, unless parts of a message arrive", async () => {
@@ -68,6 +82,58 @@ test("a connection is lost after its silence timeout, unless parts of a message 
   await clock.advance(100);
   expect(connection.lost?.code).toBe("CONTROL_TIMEOUT");
 });
+
+/** Returns the connection of an agent that knows another server, just after the answer to a heartbeat. */
+async function idle(deadAfterMs?: number) {
+  const timeout = new SilenceTimeout(controlClientLimits, () => true);
+  const { clock, connection, server } = await welcomed((...times) => timeout.ms(...times), deadAfterMs);
+  server.answers = true;
+  await clock.advance(2510);
+  server.heartbeats = 0;
+  const use = () => connection.send({ case: "report", value: create(ReportSchema) });
+  return { clock, connection, server, use };
+}
+
+test("an idle agent sends one heartbeat per second, and leaves a silent server after 1.5 s", async () => {
+  const { clock, connection, server } = await idle();
+  await clock.advance(10_000);
+  expect(server.heartbeats).toBe(10);
+  server.answers = false;
+  await clock.advance(1450);
+  expect(connection.lost).toBeUndefined();
+  await clock.advance(50);
+  expect(connection.isSilent).toBe(true);
+});
+
+test("an idle agent keeps the interval of a server that waits only briefly", async () => {
+  const { clock, server } = await idle(1500);
+  await clock.advance(10_000);
+  expect(server.heartbeats).toBe(40);
+});
+
+test("an agent in use sends four heartbeats per second, whatever the number of its requests", async () => {
+  const { clock, server, use } = await idle();
+  for (let request = 0; request < 199; request++) {
+    use();
+    await clock.advance(10);
+  }
+  expect(server.heartbeats).toBe(8);
+});
+
+test.each([0, 600, 1400])(
+  "a request of an idle agent waits 0.75 s for a server that went silent %i ms before",
+  async (beforeMs) => {
+    const { clock, connection, server, use } = await idle();
+    server.answers = false;
+    await clock.advance(beforeMs);
+    use();
+    await clock.advance(700);
+    use();
+    expect(connection.lost).toBeUndefined();
+    await clock.advance(51);
+    expect(connection.isSilent).toBe(true);
+  },
+);
 
 test("a timeout that grows during the session applies at once", async () => {
   let timeoutMs = 750;

@@ -3,9 +3,12 @@
  * the connection is lost. A connection is used once; the client creates the next one. Every kind of loss calls `onLost`
  * exactly once.
  *
+ * Heartbeats follow the server's interval while the agent uses the connection, and `heartbeatIdleMs` otherwise. The timeout
+ * for silence follows the interval. The first request of an idle agent restores both, so it notices a silent server as early.
+ *
  * The handshake and the heartbeats measure the round trip, by which the timeouts of the connection grow.
  */
-import { allowanceMs, type Clock, RoundTrip, type Timer } from "../../base/clock/index.ts";
+import { allowanceMs, type Clock, nextPassMs, RoundTrip, type Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
@@ -49,11 +52,15 @@ export class Connection {
   /** Timeout for the welcome, then for the next heartbeat. */
   #timer: Timer | undefined;
   #silence: Timer | undefined;
-  /** Set by the welcome. */
+  /** Both are set by the welcome. */
+  #intervalsMs = { used: 0, idle: 0 };
   #silenceTimeoutMs: (() => number) | undefined;
   /** The timeout with which `#silence` was set. */
   #watchedTimeoutMs = 0;
   #isSilent = false;
+  /** True if the agent has sent anything since its last heartbeat. */
+  #wasUsed = true;
+  #isIdle = false;
   #sequence = 0n;
   #lastContactAtMs = 0;
   /** On a slow path, a heartbeat waits behind long messages. Their parts show that the server is alive. */
@@ -135,6 +142,7 @@ export class Connection {
   send(kind: AgentMessage["kind"]): void {
     if (this.#lost) return;
     this.#session?.write({ $typeName: "heddle.control.v1.AgentMessage", kind });
+    if (kind.case !== "heartbeat") this.#noteUse();
   }
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
@@ -145,6 +153,7 @@ export class Connection {
   ): Promise<UnaryOutput<Name>> {
     options.signal?.throwIfAborted();
     if (this.#lost) throw this.#lost;
+    this.#noteUse();
     return this.#channel.call(name, request, { ...options, timeoutMs: options.timeoutMs + this.allowanceMs });
   }
 
@@ -155,6 +164,7 @@ export class Connection {
     beside?: HttpBatchesCall,
   ): Promise<StreamedResponse> {
     if (this.#lost) throw this.#lost;
+    this.#noteUse();
     const stream = this.#channel.httpStream(beside);
     this.#httpStreams.add(stream);
     stream.signal.addEventListener("abort", () => this.#httpStreams.delete(stream), { once: true });
@@ -164,6 +174,7 @@ export class Connection {
   /** Opens the call at the first use, and again on a further connection. The server must have it. @throws CONTROL_UNAVAILABLE */
   batches(node: string): HttpBatches | undefined {
     if (this.#lost) throw this.#lost;
+    this.#noteUse();
     const earlier = this.#batches;
     if (earlier?.isOver === false && !this.#channel.hasMovedFrom?.(earlier.call)) return earlier;
     earlier?.retire();
@@ -220,6 +231,17 @@ export class Connection {
     this.#roundTrip.note((this.#clock.monotonicMs() - startMs) / handshakeRoundTrips);
   }
 
+  #noteUse(): void {
+    this.#wasUsed = true;
+    if (!this.#isIdle) return;
+    this.#sendHeartbeat();
+    this.recheckSilence();
+  }
+
+  get #intervalMs(): number {
+    return this.#isIdle ? this.#intervalsMs.idle : this.#intervalsMs.used;
+  }
+
   #awaitWelcome(): void {
     this.#timer?.cancel();
     const timeoutMs = this.#limits.welcomeTimeoutMs + this.allowanceMs;
@@ -241,18 +263,25 @@ export class Connection {
     const welcomed = this.#welcomed;
     if (!welcomed) {
       this.#events.onMessage(kind);
-      // The server's store may have returned, or the round trip have shrunk.
-      if (kind.case === "heartbeat" && (this.#silenceTimeoutMs?.() ?? 0) < this.#watchedTimeoutMs)
-        this.recheckSilence();
+      // Only heartbeats show the return of the server's store.
+      if (kind.case === "storeLost") this.#noteUse();
+      if (kind.case !== "heartbeat") return;
+      // That store may have returned, or the round trip have shrunk. An idle process is spared the timer's wake-up.
+      if (this.#isIdle || (this.#silenceTimeoutMs?.() ?? 0) < this.#watchedTimeoutMs) this.recheckSilence();
       return;
     }
     if (kind.case !== "welcome") return;
     this.#welcomed = undefined;
-    const intervalMs = Math.max(kind.value.heartbeatIntervalMs, heartbeatFloorMs);
+    const used = Math.max(kind.value.heartbeatIntervalMs, heartbeatFloorMs);
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
-    this.#sendHeartbeat(intervalMs);
+    const idle = Math.min(this.#limits.heartbeatIdleMs, deadAfterMs / idleHeartbeatsMin);
+    this.#intervalsMs = { used, idle };
+    this.#sendHeartbeat();
     this.#silenceTimeoutMs = () =>
-      this.#lengthened(this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs, deadAfterMs);
+      this.#lengthened(
+        this.#events.silenceTimeoutMs?.(this.#intervalMs, deadAfterMs) ?? deadAfterMs,
+        deadAfterMs,
+      );
     this.#watchSilence(this.#silenceTimeoutMs);
     welcomed(kind.value);
   }
@@ -296,11 +325,16 @@ export class Connection {
     });
   }
 
-  #sendHeartbeat(intervalMs: number, plannedAtMs?: number): void {
+  #sendHeartbeat(plannedAtMs?: number): void {
     this.#timer?.cancel();
     const nowMs = this.#clock.monotonicMs();
-    if (this.#unanswered.sentAtMs <= this.#lastSignAtMs)
+    const isAnswered = this.#unanswered.sentAtMs <= this.#lastSignAtMs;
+    if (isAnswered)
       this.#unanswered = { sentAtMs: nowMs, delayMs: Math.max(0, nowMs - (plannedAtMs ?? nowMs)) };
+    // On a long link, further packets let TCP repair a loss sooner.
+    const maySlowDown = this.#roundTrip.ms === 0 && this.#intervalsMs.idle > this.#intervalsMs.used;
+    this.#isIdle = !this.#wasUsed && (isAnswered ? maySlowDown : this.#isIdle);
+    this.#wasUsed = false;
     this.#sequence += 1n;
     this.#heartbeats.set(this.#sequence, { sentAtMs: nowMs, roundTripMs: this.#roundTrip.ms });
     for (const old of this.#heartbeats.keys()) {
@@ -317,7 +351,8 @@ export class Connection {
       };
       this.send({ case: "heartbeat", value });
     }
-    this.#timer = this.#clock.setTimer(intervalMs, () => this.#sendHeartbeat(intervalMs, nowMs + intervalMs));
+    const delayMs = this.#isIdle ? nextPassMs(this.#clock, this.#intervalMs) : this.#intervalMs;
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#sendHeartbeat(nowMs + delayMs));
   }
 
   #lose(error: FabricError): void {
@@ -361,6 +396,8 @@ export class Connection {
 const handshakeRoundTrips = 3;
 /** Minimum heartbeat interval, whatever the server requests. */
 const heartbeatFloorMs = 10;
+/** Heartbeats of an idle agent within the time after which its server ends the session. */
+const idleHeartbeatsMin = 6;
 /** A timer that fires this late shows that the process was delayed. */
 const lateMs = 100;
 /** Time for the goodbye to reach the server. */

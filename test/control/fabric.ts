@@ -102,7 +102,14 @@ export class TestFabric {
       log: (event) => void events.push(event),
       ...options,
       // The timeout for connecting runs in real time, whatever the clock is.
-      limits: { backoffMinMs: 10, backoffMaxMs: 50, connectTimeoutMs: 60_000, ...options.limits },
+      // Tests shorten the server's TTLs below the interval of an idle agent.
+      limits: {
+        backoffMinMs: 10,
+        backoffMaxMs: 50,
+        connectTimeoutMs: 60_000,
+        heartbeatIdleMs: 0,
+        ...options.limits,
+      },
     });
     this.#closers.push(() => client.close());
     client.start();

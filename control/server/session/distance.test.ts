@@ -99,9 +99,11 @@ async function joining({ roundTripMs, storeMs = 0, isHeld = false, allowedMs = r
     session: () => call,
     close: ignore,
   };
-  const connect = (silenceMs: number) => {
+  const connect = (silenceMs: number, heartbeatIdleMs = 0) => {
     const events = { onMessage: ignore, onLost: ignore, silenceTimeoutMs: () => silenceMs };
-    const connection = new Connection("s:8502", channel as Channel, clock, controlClientLimits, events);
+    // By default, the agent behaves as one in use.
+    const own = { ...controlClientLimits, heartbeatIdleMs };
+    const connection = new Connection("s:8502", channel as Channel, clock, own, events);
     connection.open(helloOf({ node: fabric.identity("n1") }, undefined)).catch(ignore);
     return connection;
   };
@@ -161,6 +163,19 @@ test("the only server keeps a distant node alive through a stall that outlasts i
   await stall(controlServerLimits.liveTtlMs + 8500);
   expect(registry.isLive("n1")).toBe(false);
 });
+
+test.each([20_000, 20_800, 21_600, 22_400, 23_200, 24_000])(
+  "the node of an idle agent that stops after %i ms stays alive for 6 s",
+  async (idleMs) => {
+    const { clock, registry, connect } = await joining({ roundTripMs: 2 });
+    const connection = connect(controlServerLimits.deadAfterMs, controlClientLimits.heartbeatIdleMs);
+    await clock.advance(idleMs);
+    expect(connection.lost).toBeUndefined();
+    await connection.close(false);
+    await clock.advance(6500);
+    expect(registry.isLive("n1")).toBe(true);
+  },
+);
 
 test("a join at a distant store may outlast every timeout while it makes progress", async () => {
   const { clock, registry, connect } = await joining({ roundTripMs: 2, storeMs: 5000 });

@@ -151,8 +151,9 @@ export class Liveness {
     return pulse?.holdsRecords ? pulse : undefined;
   }
 
+  /** A renewal waits for a heartbeat. With a third of the TTL, it would just miss the third one of an idle agent. */
   #renewEveryMs(): number {
-    return (this.#holder ? pulseLimits.heldTtlMs : this.#options.ttlMs) / 3;
+    return this.#holder ? pulseLimits.heldTtlMs / 3 : this.#options.ttlMs * 0.3;
   }
 
   async #replaceLease(): Promise<void> {

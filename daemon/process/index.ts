@@ -42,7 +42,7 @@ export {
   nodeStatusShape,
   publicAddressesRow,
   readReport,
-  serverReportShape,
+  readServerReport,
   serversOwnRow,
   standbyShape,
   standbyShare,

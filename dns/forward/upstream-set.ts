@@ -100,12 +100,14 @@ export class UpstreamSet {
 
   /** Returns the servers that have failed. One that forwards our questions back to us has another fault. */
   failing(): FailingUpstream[] {
-    this.version();
     const nowMs = this.#options.clock.monotonicMs();
     const failureOf = (key: string) => {
       const upstream = this.#upstreams.get(key);
       return upstream?.loops ? undefined : upstream?.evidence.failure(nowMs);
     };
+    // The status asks all day, and the lists come from files.
+    if (!this.#upstreams.keys().some(failureOf)) return [];
+    this.version();
     return [...this.#upstreams].flatMap(([key, { server }]) => {
       const failure = failureOf(key);
       if (!failure) return [];

@@ -16,7 +16,7 @@ import type { Store } from "../../store/index.ts";
 import { driverName } from "./driver/docker-driver.ts";
 
 /** Interval at which the agent checks Docker's plugin directory. */
-export const socketPollMs = 500;
+export const socketPollMs = 1000;
 const socketsKey = "docker-sockets";
 
 export interface PluginSocketOptions {

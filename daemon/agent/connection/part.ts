@@ -20,8 +20,8 @@ import { levels } from "../../../store/index.ts";
 import {
   directoryReportShape,
   readReport,
+  readServerReport,
   type ServerDirectory,
-  serverReportShape,
 } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
@@ -104,7 +104,7 @@ export const connectionPart = agentPart({
     // The report can precede the end of the join, and the store can move to etcd during a session.
     const noteSharedStore = () => {
       const { connected, welcome, serverReport } = client.state;
-      if (connected && welcome && readReport(serverReportShape, serverReport)?.redundancy)
+      if (connected && welcome && readServerReport(serverReport)?.redundancy)
         lease()?.onSharedStore(welcome.storeId);
     };
     const client: ControlClient = new ControlClient({

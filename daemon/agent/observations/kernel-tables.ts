@@ -1,6 +1,6 @@
 /**
  * Watches the kernel's tables of neighbours, which have a limit and which every new connection needs.
- * Cost: a few small files of /proc per reading.
+ * Cost: two small files of /proc per reading.
  *
  * The number of neighbours includes permanent entries, which do not count against the limit. So a warning also needs a
  * recent forced collection. Linux shows these figures only in the host's first network namespace.
@@ -33,12 +33,13 @@ export class NeighbourTables {
   findings(): Problem[] {
     return neighbourTables.flatMap(({ family, path }) => {
       const text = this.#files.read(path);
-      const max = Number(this.#files.read(`/proc/sys/net/${family}/neigh/default/gc_thresh3`));
-      if (text === undefined || !(max > 0)) return [];
+      if (text === undefined) return [];
       const isFull = this.#hasRisen(`${family} refusals`, sum(column(text, "table_fulls")));
       const evicts = this.#hasRisen(`${family} collections`, sum(column(text, "forced_gc_runs")));
+      if (!isFull && !evicts) return [];
+      const max = Number(this.#files.read(`/proc/sys/net/${family}/neigh/default/gc_thresh3`));
       const [entries = 0] = column(text, "entries");
-      if (!isFull && !(evicts && entries * 100 >= max * tableWarningPercent)) return [];
+      if (!(max > 0) || (!isFull && entries * 100 < max * tableWarningPercent)) return [];
       return { code: "neighbours-full", facts: { family, max, isFull } };
     });
   }

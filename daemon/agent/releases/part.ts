@@ -1,7 +1,7 @@
 /** The part that reports the row `releases`. */
 import type { ControlState } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
-import { readReport, serverReportShape } from "../../process/status/shares.ts";
+import { readServerReport } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -20,6 +20,6 @@ export const releasesPart = agentPart({
 
 /** Until the first report arrives, the agent knows only its own server. */
 function reportedServers({ welcome, serverReport }: ControlState): readonly { readonly version: string }[] {
-  const reported = readReport(serverReportShape, serverReport)?.servers ?? [];
+  const reported = readServerReport(serverReport)?.servers ?? [];
   return reported.length > 0 || !welcome ? reported : [welcome];
 }

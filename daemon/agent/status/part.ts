@@ -12,8 +12,7 @@ import { clockRow } from "../../process/status/clocks.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
 import {
   type NodeStatus,
-  readReport,
-  serverReportShape,
+  readServerReport,
   serversOwnRow,
   statusShare,
 } from "../../process/status/shares.ts";
@@ -39,7 +38,7 @@ export const statusPart = agentPart({
     // Each new certificate replaces a file in this directory.
     const certifiedMs = statSync(connection.identityDirectory, { throwIfNoEntry: false })?.mtimeMs ?? 0;
     const clocks = new ClockWatch(clock, certifiedMs);
-    const serverReport = () => readReport(serverReportShape, client.state.serverReport);
+    const serverReport = () => readServerReport(client.state.serverReport);
     const clockFindings = () => {
       const { connected, welcome, error } = client.state;
       const name = welcome?.server ?? "";

@@ -141,7 +141,7 @@ export type ServerDirectory = z.infer<typeof directoryShape>;
 export const directoryReportShape = z.object({ directory: directoryShape });
 
 /** The report of a server to its agents. */
-export const serverReportShape = z.object({
+const serverReportShape = z.object({
   /** The running servers. */
   servers: z.array(z.object({ name: z.string(), version: z.string() })),
   /** The row of that name; absent with an embedded store. */
@@ -153,6 +153,8 @@ export const serverReportShape = z.object({
 
 export type ServerReport = z.infer<typeof serverReportShape>;
 
+export const readServerReport = reportReader(serverReportShape);
+
 /** Returns undefined if there is no report, or it has another format. */
 export function readReport<T>(shape: z.ZodType<T>, json: string | undefined): T | undefined {
   try {
@@ -160,4 +162,17 @@ export function readReport<T>(shape: z.ZodType<T>, json: string | undefined): T 
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Returns `readReport` for a text that periodic passes read again and again. It parses each text once, so its callers share
+ * the result and must not change it.
+ */
+export function reportReader<T>(shape: z.ZodType<T>): (json: string | undefined) => T | undefined {
+  const textsMax = 32;
+  const parsed = new Map<string | undefined, T | undefined>();
+  return (json) => {
+    if (parsed.size > textsMax) parsed.clear();
+    return parsed.getOrInsertComputed(json, () => readReport(shape, json));
+  };
 }

@@ -14,7 +14,7 @@ import type { ServerRecord } from "../../../registry/index.ts";
 import type { PrefixMirror } from "../../../store/index.ts";
 import { observationLimits } from "../../process/limits.ts";
 import { type ClockReading, clockReader } from "../../process/status/clocks.ts";
-import { readReport } from "../../process/status/shares.ts";
+import { reportReader } from "../../process/status/shares.ts";
 
 export const serverClocksPrefix = "reports/clocks/";
 
@@ -26,6 +26,8 @@ const recordShape = z.object({
   /** By id, the lead of other servers, in steps of `clockStepMs`. */
   leads: z.record(z.string(), z.number()),
 });
+
+const readRecord = reportReader(recordShape);
 
 type Server = Pick<ServerRecord, "id" | "name" | "startedAtMs">;
 
@@ -61,7 +63,7 @@ export class ServerClocks {
     const nowMs = this.#clock.monotonicMs();
     const others = running.filter(({ id }) => id !== self.id);
     this.#peers = others.flatMap((server): Peer[] => {
-      const record = readReport(recordShape, this.#stored.records.get(server.id));
+      const record = readRecord(this.#stored.records.get(server.id));
       if (record?.startedAtMs !== server.startedAtMs) return [];
       const known = this.#peers.find((peer) => peer.id === server.id && peer.record.atMs === record.atMs);
       return [{ ...server, record, seenAtMs: known?.seenAtMs ?? nowMs }];

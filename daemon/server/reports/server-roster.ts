@@ -16,7 +16,7 @@ import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { PrefixMirror, type Store } from "../../../store/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { type FailingRow, failingRowShape } from "../../process/status/row-watch.ts";
-import { readReport } from "../../process/status/shares.ts";
+import { reportReader } from "../../process/status/shares.ts";
 import type { ServerSettings, SettingValues } from "../shared-settings.ts";
 import { Onsets } from "./onsets.ts";
 import type { AdvertisedServer } from "./server-directory.ts";
@@ -41,6 +41,8 @@ const recordShape = z.object({
   /** Absent in an old record. */
   settings: z.record(z.string(), z.string()).exactOptional(),
 });
+
+const readRecord = reportReader(recordShape);
 
 export type ExpectedServer = FabricStatus["servers"][number] & {
   readonly isSelf: boolean;
@@ -142,7 +144,7 @@ export class ServerRoster {
     const ids = new Set([...running.keys(), ...(this.#stored?.records.keys() ?? [])]);
     const servers = [...ids].flatMap((id): ExpectedServer[] => {
       const process = running.get(id);
-      const stored = readReport(recordShape, this.#stored?.records.get(id));
+      const stored = readRecord(this.#stored?.records.get(id));
       const isReported = stored !== undefined && stored.startedAtMs === process?.startedAtMs;
       const record = process && !isReported ? recordOf(process) : stored;
       if (!record) return [];
@@ -160,7 +162,7 @@ export class ServerRoster {
   /** Returns the servers of `list` with the addresses at which agents reach them. */
   advertised(): readonly (AdvertisedServer & { readonly id: string })[] {
     return this.#listening().map(({ id, name, address, state, isSelf }) => {
-      const stored = readReport(recordShape, this.#stored?.records.get(id));
+      const stored = readRecord(this.#stored?.records.get(id));
       const { advertised = address, publicAddress, otherAddresses } = this.#outside(id);
       const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
       const further = { ...(publicAddress && { publicAddress }), ...(otherAddresses && { otherAddresses }) };
@@ -178,14 +180,14 @@ export class ServerRoster {
 
   /** Returns the settings with which a server last started. */
   storedSettings(id: string): SettingValues | undefined {
-    return readReport(recordShape, this.#stored?.records.get(id))?.settings;
+    return readRecord(this.#stored?.records.get(id))?.settings;
   }
 
   /** Returns the settings of the servers of `list`, also of missing ones, which will come back with them. */
   settings(records = this.#stored?.records): readonly ServerSettings[] {
     return this.list().map(({ id, name, isSelf }) => ({
       name,
-      settings: isSelf ? this.#settings : readReport(recordShape, records?.get(id))?.settings,
+      settings: isSelf ? this.#settings : readRecord(records?.get(id))?.settings,
     }));
   }
 
@@ -223,7 +225,7 @@ export class ServerRoster {
   /** Returns the further addresses of a server. */
   #outside(id: string): Pick<z.infer<typeof recordShape>, "advertised" | "publicAddress" | "otherAddresses"> {
     const process = this.#running().find((server) => server.id === id);
-    return process ? recordOf(process) : (readReport(recordShape, this.#stored?.records.get(id)) ?? {});
+    return process ? recordOf(process) : (readRecord(this.#stored?.records.get(id)) ?? {});
   }
 
   /** Includes this server while its own presence is not stored. */

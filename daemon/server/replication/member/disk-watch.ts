@@ -12,6 +12,7 @@ import { readBody, sendRequest } from "../../../../base/http/index.ts";
 import { clientUrl } from "./addresses.ts";
 import { type ClusterView, isUp } from "./cluster-view.ts";
 import type { LocalMember } from "./local-member.ts";
+import { textOf } from "./member-directory.ts";
 
 export type DiskState = "ok" | "slow" | "stalled";
 
@@ -72,10 +73,13 @@ export class DiskWatch {
   }
 
   async #readMetrics(): Promise<string> {
-    const { listenAddress: address, process, options } = this.#local;
+    const { listenAddress: address, process, record, options } = this.#local;
     const target = { url: `${clientUrl(address)}/metrics`, socketPath: process.httpSocketPath };
-    const request = { ...(await this.#local.credentials()), agent: false, timeoutMs: options.limits.probeMs };
-    return String(await readBody(await sendRequest({ ...request, ...target })));
+    // The steward keeps these files current.
+    const { caFile, certFile, keyFile } = options.directory.tlsOf(record);
+    const tls = { ca: textOf(caFile), cert: textOf(certFile), key: textOf(keyFile) };
+    const request = { ...target, ...tls, agent: false, timeoutMs: options.limits.probeMs };
+    return String(await readBody(await sendRequest(request)));
   }
 
   #tryFlush(): void {

@@ -62,6 +62,8 @@ export class EtcdProcess {
   readonly #limits: MemberLimits;
   readonly #marker: string;
   #pid: number | undefined;
+  /** The last reading of the process's arguments. One pass asks for them many times. */
+  #read: { readonly words: readonly string[]; readonly untilMs: number } | undefined;
 
   constructor(directory: MemberDirectory, clock: Clock, limits: MemberLimits) {
     this.#directory = directory;
@@ -81,7 +83,7 @@ export class EtcdProcess {
   /** The address on which the running etcd listens. */
   get address(): Ip | undefined {
     const flag = "--listen-peer-urls=";
-    const found = argumentsOf(this.pid ?? 0).find((each) => each.startsWith(flag));
+    const found = this.#words().find((each) => each.startsWith(flag));
     return found === undefined ? undefined : addressIn(found.slice(flag.length).split(",")[0] ?? "");
   }
 
@@ -128,9 +130,14 @@ export class EtcdProcess {
         env: { ...etcdEnvironment, GOMAXPROCS: "1", HTTPS_PROXY: launch.proxy },
         stdio: ["ignore", log, log],
       });
-      guardEvents("watch etcd", child).once("exit", onExit).unref();
+      const noteExit = () => {
+        this.#read = undefined;
+        onExit();
+      };
+      guardEvents("watch etcd", child).once("exit", noteExit).unref();
       await once(child, "spawn");
       this.#pid = child.pid;
+      this.#read = undefined;
       // The kernel shows the arguments a moment after the program has replaced the child.
       const hasEnded = () => child.exitCode !== null || child.signalCode !== null;
       await this.#waitUntil(() => this.pid !== undefined || hasEnded());
@@ -186,7 +193,16 @@ export class EtcdProcess {
   }
 
   #has(argument: string): boolean {
-    return this.#pid !== undefined && argumentsOf(this.#pid).includes(argument);
+    return this.#words().includes(argument);
+  }
+
+  /** Returns none unless etcd runs. An etcd that has ended may count as running for half of `pollMs`, but never the reverse. */
+  #words(): readonly string[] {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#read && nowMs < this.#read.untilMs) return this.#read.words;
+    const words = this.#pid === undefined ? [] : argumentsOf(this.#pid);
+    this.#read = words.includes(this.#marker) ? { words, untilMs: nowMs + pollMs / 2 } : undefined;
+    return this.#read?.words ?? [];
   }
 
   async #waitUntil(isDone: () => boolean): Promise<void> {

@@ -13,8 +13,7 @@ import {
 import {
   announcedShare,
   publicAddressesRow,
-  readReport,
-  serverReportShape,
+  readServerReport,
   serversOwnRow,
 } from "../../../../daemon/process/index.ts";
 import type { HostUses } from "../../../../host/index.ts";
@@ -73,7 +72,7 @@ export const publicAddressesPart = agentPart({
         // Only a server knows whether another node announces an address. One in this process reports the row itself.
         const row = startServer
           ? undefined
-          : readReport(serverReportShape, connection.client.state.serverReport)?.publicAddresses;
+          : readServerReport(connection.client.state.serverReport)?.publicAddresses;
         return serversOwnRow(publicAddressesRow, row);
       },
       metrics() {

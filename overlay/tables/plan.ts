@@ -87,11 +87,14 @@ function removalSteps(table: Table): Steps {
 
 function changeSteps(found: FoundTable | undefined, table: Table): Steps | undefined {
   const isTakeOver = found?.known === "names";
-  const left = new Map(found?.parts.map((part) => [keyOf(part), part]));
+  const unmatched = new Set(found?.parts);
+  // A part that is the same object as before is not read.
+  const others = table.parts.filter((part) => isTakeOver || !unmatched.delete(part));
+  const left = new Map(unmatched.values().map((part) => [keyOf(part), part]));
   const added: Part[] = [];
   const rewritten: Chain[] = [];
   const keptSets: (readonly [before: NamedSet, after: NamedSet])[] = [];
-  for (const part of table.parts) {
+  for (const part of others) {
     const before = left.get(keyOf(part));
     left.delete(keyOf(part));
     if (!before) added.push(part);

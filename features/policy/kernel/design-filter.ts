@@ -4,6 +4,7 @@
  * the first time, because compiled policies are kept.
  */
 import type { Ip } from "../../../base/addr/index.ts";
+import type { Chain } from "../../../overlay/index.ts";
 import {
   applying,
   isOfCluster,
@@ -49,22 +50,35 @@ interface SelectedPolicies {
   readonly chains: WeakMap<object, EndpointChain>;
 }
 
+/** All of a table but the members of its selections. */
+interface Layout {
+  readonly table: Omit<FilterTable, "peers" | "ports">;
+  readonly used: ReadonlySet<Selection>;
+}
+
 const noLabels: Labels = {};
 
 export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
   #enforced: Prepared = new Map();
   #audited: Prepared = new Map();
+  #endpoints: readonly PolicyEndpoint[] | undefined;
+  #layout: Layout | undefined;
   #usesDns = false;
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
   readonly #selections: Selections;
   /** The numbers of the bridges' ports in the kernel's table, by name. */
-  portNumbers: ReadonlyMap<string, number> = new Map();
+  #portNumbers: ReadonlyMap<string, number> = new Map();
 
   /** `taken`: numbers that mean something else in the kernel's table, and that no selection may get. */
   constructor(taken: ReadonlySet<number> = new Set()) {
     this.#selections = new Selections(taken);
+  }
+
+  set portNumbers(numbers: ReadonlyMap<string, number>) {
+    this.#portNumbers = numbers;
+    this.#endpoints = undefined;
   }
 
   /** Whether a policy of the last design has a rule by name, or limits queries. */
@@ -77,30 +91,36 @@ export class FilterDesigner {
     const { policies, networks, endpoints } = input;
     const hasNetworkPolicy = !policies.every(isOfCluster);
     if (!hasNetworkPolicy && !endpoints.some(({ pod }) => pod)) return undefined;
-    const pools = JSON.stringify(networks.map(({ name, pools: each, labels }) => [name, each, labels]));
+    const pools = JSON.stringify(networks);
     if (pools !== this.#networks) this.#chains = newChains();
-    if (policies !== this.#policies || pools !== this.#networks) this.#prepare(policies);
+    const hasOtherRules = policies !== this.#policies || pools !== this.#networks;
+    if (hasOtherRules) this.#prepare(policies);
+    if (hasOtherRules || endpoints !== this.#endpoints) this.#layout = this.#lay(input, hasNetworkPolicy);
     this.#networks = pools;
+    this.#endpoints = endpoints;
+    return this.#layout && { ...this.#layout.table, ...this.#selections.members(this.#layout.used, input) };
+  }
+
+  #lay(input: FilterInput, hasNetworkPolicy: boolean): Layout | undefined {
     const needed = new Set<EndpointChain>();
     const egress = this.#direction("egress", input, needed);
     const ingress = this.#direction("ingress", input, needed);
     if (!hasNetworkPolicy && needed.values().every((chain) => chain === openChain)) return undefined;
     const dns = this.#dns(input, needed);
-    const chains = new Map<string, readonly string[]>();
-    const refusals = new Map<number, PolicyRefusal>();
+    const chains = new Map<string, Chain>();
+    const refusals = new Map<number, PolicyRefusal & { readonly mark: number }>();
     const used = new Set<Selection>();
     for (const chain of needed) {
-      for (const [name, rules] of chain.chains) chains.set(name, rules);
+      for (const each of chain.chains) chains.set(each.name, each);
       for (const { selections } of chain.policies) for (const selection of selections) used.add(selection);
       if (chain.refusal) refusals.set(chain.refusal.mark, chain.refusal);
     }
-    const members = this.#selections.members(used, input);
     const isEnforcing =
       this.#enforced.keys().some((scope) => !parseScope(scope)) ||
       needed.values().some(({ name }) => isRestricting(name));
     const segments = this.#segments(input, { egress, ingress }, isEnforcing);
-    const table = { egress, ingress, chains, refusals, ...members, ...dns };
-    return segments.ports.length > 0 ? { ...table, segments } : table;
+    const table = { egress, ingress, chains, refusals, ...dns };
+    return { table: segments.ports.length > 0 ? { ...table, segments } : table, used };
   }
 
   #prepare(policies: readonly NetworkPolicy[]): void {
@@ -116,7 +136,7 @@ export class FilterDesigner {
     tables: Pick<FilterTable, Direction>,
     isEnforcing: boolean,
   ): SegmentTable {
-    const taken = new Set(this.portNumbers.values());
+    const taken = new Set(this.#portNumbers.values());
     let last = 0;
     const freeNumber = () => {
       do last++;
@@ -131,10 +151,10 @@ export class FilterDesigner {
       if (!isGuarded && !pod && !this.#audited.has(network)) return [];
       if (isGuarded) present.add(network);
       const chainOf = (direction: Direction) => tables[direction].verdicts.get(ip) ?? open;
-      const number = this.portNumbers.get(name) ?? freeNumber();
+      const number = this.#portNumbers.get(name) ?? freeNumber();
       return [{ name, number, ips, isGuarded, egress: chainOf("egress"), ingress: chainOf("ingress") }];
     });
-    this.portNumbers = new Map(ports.map(({ name, number }) => [name, number]));
+    this.#portNumbers = new Map(ports.map(({ name, number }) => [name, number]));
     return { ports, pools: networks.filter(({ name }) => present.has(name)).flatMap(({ pools }) => pools) };
   }
 

@@ -3,17 +3,15 @@
  * policies in audit mode records the packet instead, and accepts it. No chain has policies of both modes.
  */
 import { hash } from "node:crypto";
-import { refusalMark, refuseText } from "../../../overlay/index.ts";
+import { type Chain, refusalMark, refuseText, regularChain } from "../../../overlay/index.ts";
 import { auditChains, auditRules } from "./audit-recording.ts";
 import { type Direction, open, type PolicyRefusal } from "./filter-table.ts";
 import type { PolicyChain } from "./policy-chain.ts";
 
-type Chains = readonly (readonly [name: string, rules: readonly string[]])[];
-
 export interface EndpointChain {
   readonly name: string;
   /** All chains that the table needs for it. */
-  readonly chains: Chains;
+  readonly chains: readonly Chain[];
   readonly policies: readonly PolicyChain[];
   readonly refusal?: PolicyRefusal & { readonly mark: number };
 }
@@ -24,7 +22,7 @@ const prefixes = { enforced: "e", audit: "a" } as const;
 export const openChain: EndpointChain = { name: open, chains: [], policies: [] };
 export const closedChain: EndpointChain = {
   name: "closed",
-  chains: [["closed", [refuseText("unlabelled")]]],
+  chains: [regularChain("closed", [refuseText("unlabelled")])],
   policies: [],
 };
 
@@ -48,7 +46,11 @@ export function endpointChain(policies: readonly PolicyChain[], direction: Direc
   const jumps = [...names.map((target) => `jump ${target}`), ...rules];
   return {
     name,
-    chains: [...chains, ...policies.map((policy) => [policy.name, policy.rules] as const), [name, jumps]],
+    chains: [
+      ...chains,
+      ...policies.map((policy) => regularChain(policy.name, policy.rules)),
+      regularChain(name, jumps),
+    ],
     policies,
     refusal,
   };
@@ -64,7 +66,7 @@ function soleChain(policy: PolicyChain, direction: Direction): EndpointChain {
   const name = `${prefix}_${policy.name}`;
   const made: EndpointChain = {
     name,
-    chains: [...chains, [name, [...policy.rules, ...rules]]],
+    chains: [...chains, regularChain(name, [...policy.rules, ...rules])],
     refusal,
     policies: [policy],
   };
@@ -99,7 +101,7 @@ export function resolverChain(egress: EndpointChain | undefined): EndpointChain 
   if (limiting.length === 0) return undefined;
   const { prefix, rules, chains, refusal } = ending(limiting, "egress");
   const name = `${prefix}_resolver_${refusal.mark}`;
-  return { name, chains: [...chains, [name, rules]], policies: [], refusal };
+  return { name, chains: [...chains, regularChain(name, rules)], policies: [], refusal };
 }
 
 /** The last rules of a chain. Their mark depends on names only, so a policy keeps its count when its rules change. */
@@ -111,7 +113,7 @@ function ending(selecting: readonly PolicyChain[], direction: Direction) {
     return { prefix: prefixes.enforced, rules: [refuseText(cause)], chains: [], refusal };
   }
   const mark = refusalMark(`audit ${cause}`);
-  const chains: Chains = auditChains(mark).map((name) => [name, []]);
+  const chains = auditChains(mark).map((name) => regularChain(name));
   const refusal = { mark, direction, policies, isAudit: true } as const;
   return { prefix: prefixes.audit, rules: auditRules(mark), chains, refusal };
 }

@@ -1,5 +1,5 @@
 /** The chains, sets and maps of a node's policies (filter-table.ts), as their keeper takes them. Pure. */
-import { cidrFamily, type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { cidrFamily, type Family } from "../../../base/addr/index.ts";
 import {
   baseChain,
   type Chain,
@@ -15,12 +15,12 @@ import {
   refusalChainsText,
   refusalRecording,
   refuseText,
-  regularChain,
   type Table,
 } from "../../../overlay/index.ts";
 import { declared } from "../declared.ts";
 import { auditRecording } from "./audit-recording.ts";
-import { type Direction, directions, type FilterTable, type Members, open } from "./filter-table.ts";
+import { EndpointSets } from "./endpoint-sets.ts";
+import { type Direction, directions, type FilterTable, type Members } from "./filter-table.ts";
 import { segmentParts, segmentRules } from "./segment-parts.ts";
 
 /** The side of the endpoint that a direction decides about, its link, and the priority of its base chain. */
@@ -28,19 +28,25 @@ const sides = { egress: ["saddr", "iifname", 0], ingress: ["daddr", "oifname", 1
 /** The base chain on `input`, and the name of its maps. */
 const resolvers = "resolvers";
 
-/** @param learned the elements of the sets `names4` and `names6`, with their timeouts, for a table that is new or taken over */
+/**
+ * @param learned the elements of the sets `names4` and `names6`, with their timeouts, for a table that is new or taken over
+ * @param endpointSets those of the previous table, so that only changed endpoints cost work
+ */
 export function filterTables(
   table: FilterTable | undefined,
   learned: readonly string[] = [],
+  endpointSets = new EndpointSets(),
 ): readonly Table[] {
   if (!table) return [];
   const { packets, frames } = declared.tables;
   const segments = table.segments && segmentParts(table.segments);
-  const audited = [...table.refusals].flatMap(([mark, { isAudit }]) => (isAudit ? mark : []));
+  const audited: number[] = [];
+  for (const { mark, isAudit } of table.refusals.values()) if (isAudit) audited.push(mark);
   const parts = [
     ...refusalChainsText,
     ...families.flatMap((family) => setsOf(table, learned, family)),
-    ...[...table.chains].map(([name, rules]) => regularChain(name, rules)),
+    ...endpointSets.of(table),
+    ...table.chains.values(),
     ...directions.map((direction) => directionChain(direction, segments !== undefined)),
     // It exists only while it is needed, because every packet to the node passes it.
     ...(table.resolvers.size > 0 ? [resolverChain] : []),
@@ -57,31 +63,14 @@ function setsOf(
   learned: readonly string[],
   { family, type }: (typeof families)[number],
 ): readonly NamedSet[] {
-  // A restricted endpoint still reaches itself, by its published port. nft cannot compare two fields of a packet.
-  const self = new Map<string, string>();
-  const verdictMap = (name: string, verdicts: ReadonlyMap<Ip, string>) => {
-    const elements = new Map<string, string>();
-    for (const [ip, chain] of verdicts) {
-      if (familyOf(ip) !== family) continue;
-      elements.set(ip, chain === open ? "accept" : `jump ${chain}`);
-      if (chain !== open && name !== resolvers) self.set(`${ip} . ${ip}`, "");
-    }
-    return namedSet(`${name}${family}`, `${type} : verdict`, new Map([["", elements]]));
-  };
   const names = oneGroup(learned.filter((element) => isOfFamily(element, family)));
   return [
     namedSet(`peers${family}`, `${type} . mark`, memberGroups(table.peers, family), "first"),
     namedSet(`ports${family}`, `${type} . inet_service . mark`, memberGroups(table.ports, family), "first"),
     namedSet(`names${family}`, `${type} . ${type} . mark; flags timeout`, names, "first"),
-    verdictMap(resolvers, table.resolvers),
-    namedSet(`self${family}`, `${type} . ${type}`, new Map([["", self]])),
-    ...directions.flatMap((direction) => {
-      const { verdicts, guarded } = table[direction];
-      const pools = oneGroup(guarded.values().filter((pool) => cidrFamily(pool) === family));
-      return [
-        verdictMap(direction, verdicts),
-        namedSet(`${direction}_closed${family}`, `${type}; flags interval`, pools, "last"),
-      ];
+    ...directions.map((direction) => {
+      const pools = oneGroup(table[direction].guarded.values().filter((pool) => cidrFamily(pool) === family));
+      return namedSet(`${direction}_closed${family}`, `${type}; flags interval`, pools, "last");
     }),
   ];
 }

@@ -15,6 +15,7 @@
  * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
  */
 import type { Cidr, Ip } from "../../../base/addr/index.ts";
+import type { Chain } from "../../../overlay/index.ts";
 
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["egress", "ingress"];
@@ -61,9 +62,10 @@ export interface NameSelection {
 export type Members = ReadonlyMap<number, ReadonlySet<string>>;
 
 export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
-  readonly chains: ReadonlyMap<string, readonly string[]>;
+  /** By name. A chain stays the same object, so the keeper does not compare it. */
+  readonly chains: ReadonlyMap<string, Chain>;
   /** By the mark of the refused packets (nft/refusals.ts). */
-  readonly refusals: ReadonlyMap<number, PolicyRefusal>;
+  readonly refusals: ReadonlyMap<number, PolicyRefusal & { readonly mark: number }>;
   /** Addresses by the number of their selection. */
   readonly peers: Members;
   /** `ADDRESS . PORT` by the number of their selection. */

@@ -19,6 +19,7 @@ import {
 import { declared } from "../declared.ts";
 import { FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
+import { EndpointSets } from "./endpoint-sets.ts";
 import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import { filterTables } from "./filter-parts.ts";
 import { type Direction, type FilterTable, open, type PolicyRefusal } from "./filter-table.ts";
@@ -47,12 +48,13 @@ export class PolicyFilter {
   readonly #options: PolicyFilterOptions;
   #designer = new FilterDesigner();
   readonly #learned: LearnedSets;
+  readonly #endpointSets = new EndpointSets();
   readonly #keeper: TableKeeper;
   #isStopped = false;
   /** Undefined before the first pass. Without `table`, the kernel has none. */
   #applied: { readonly table: FilterTable | undefined } | undefined;
   /** Set before `#applied`, because samples can arrive before the nft that starts them has ended. */
-  #refusals: FilterTable["refusals"] = new Map();
+  #arrivingRefusals: FilterTable["refusals"] | undefined;
   /** Another program has changed the kernel's tables, and no pass has begun to repair them. */
   #isDamaged = false;
   readonly #repairs = new Listeners();
@@ -83,7 +85,9 @@ export class PolicyFilter {
 
   /** The policies that refuse packets, by the mark of those packets. */
   get refusals(): ReadonlyMap<number, PolicyRefusal> {
-    return this.#refusals;
+    const applied = this.#applied?.table?.refusals ?? new Map();
+    const arriving = this.#arrivingRefusals;
+    return !arriving || arriving === applied ? applied : new Map([...applied, ...arriving]);
   }
 
   /** Whether the kernel's table restricts an address of this node. */
@@ -184,7 +188,7 @@ export class PolicyFilter {
         isRepair ||= found !== undefined && !hasRules(found) && (!this.#applied || !!this.#applied.table);
         const input = this.#options.input();
         table = this.#design(input, found);
-        this.#refusals = new Map([...this.#refusals, ...(table?.refusals ?? [])]);
+        this.#arrivingRefusals = table?.refusals;
         const isWhole = found !== undefined || !this.#applied?.table || !table;
         const { additions, removals } = this.#learned.follow(
           table?.named ?? new Map(),
@@ -196,12 +200,12 @@ export class PolicyFilter {
           return filterTables(
             table,
             [...additions].map(([element, ms]) => `${element} timeout ${ms / 1000}s`),
+            this.#endpointSets,
           );
         await this.#renew(additions);
-        return filterTables(table);
+        return filterTables(table, [], this.#endpointSets);
       });
       await this.#renew(forgotten);
-      this.#refusals = table?.refusals ?? new Map();
       this.#applied = { table };
       this.#problem = undefined;
       if (table && isRepair) this.#repairs.notify();

@@ -18,6 +18,7 @@ export class Selections {
   readonly #byContent = new Map<string, Selection>();
   readonly #taken: ReadonlySet<number>;
   #lastNumber = 0;
+  #own: (FilterInput & { readonly peers: ReturnType<typeof peersByGroup> }) | undefined;
   readonly #known = new WeakMap<Selection, KnownMembers>();
 
   /** `taken`: numbers that no selection may get. */
@@ -35,7 +36,9 @@ export class Selections {
   /** Returns the members of the used selections, and forgets the others. */
   members(used: ReadonlySet<Selection>, input: FilterInput): Pick<FilterTable, "peers" | "ports"> {
     for (const [key, selection] of this.#byContent) if (!used.has(selection)) this.#byContent.delete(key);
-    const ownPeers = peersByGroup(input);
+    if (this.#own?.endpoints !== input.endpoints || this.#own.policies !== input.policies)
+      this.#own = { ...input, peers: peersByGroup(input) };
+    const ownPeers = this.#own.peers;
     const ownPorts = portsByName(used.values().some(({ kind }) => kind === "ports") ? input.endpoints : []);
     const { remotePorts = () => [] } = input;
     const peers = new Map<number, ReadonlySet<string>>();

@@ -144,7 +144,7 @@ function cannotStart(program: string, cause: NodeJS.ErrnoException): FabricError
 function tooSlow(args: readonly string[], timeoutMs: number): FabricError {
   return new FabricError(
     "KERNEL_NFT_TIMEOUT",
-    `run nft ${args.join(" ")}: it timed out after ${formatDuration(timeoutMs)} or was killed; look for another program that holds nftables`,
+    `run nft ${args.join(" ")}: it timed out after ${formatDuration(timeoutMs)} or was killed; check the host's load and free memory`,
   );
 }
 

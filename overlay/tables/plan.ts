@@ -70,6 +70,12 @@ export function planReplacement(current: readonly TableName[], desired: readonly
   return [...deletions, ...(planChange([], desired)?.flat() ?? [])];
 }
 
+/** Returns one transaction that creates a table without its base chains, and deletes it. */
+export function planTrial(table: Table): Transaction {
+  const parts = table.parts.filter((part) => !isBase(part));
+  return [...planReplacement([], [{ ...table, parts }]), ofTable("delete", table)];
+}
+
 /** Returns the transaction that loads the parts of a table's `recording` which `loaded` lacks. */
 export function planRecording(table: Table, loaded: readonly Part[] = []): Transaction {
   const known = new Set(loaded.map(keyOf));

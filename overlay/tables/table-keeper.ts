@@ -13,7 +13,14 @@ import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, TimedElement } from "../../kernel/index.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
 import { type TableName, tablePath, tableTopic } from "./names.ts";
-import { type FoundTable, planChange, planRecording, planReplacement, type Transaction } from "./plan.ts";
+import {
+  type FoundTable,
+  planChange,
+  planRecording,
+  planReplacement,
+  planTrial,
+  type Transaction,
+} from "./plan.ts";
 import type { Table } from "./table.ts";
 import { type Notation, textNotation } from "./text-notation.ts";
 
@@ -83,6 +90,14 @@ export class TableKeeper {
   /** Returns the commands of `apply` for the known tables, apart from those of their recording. */
   plan(desired: readonly Table[]): readonly unknown[] {
     return planChange(this.#current, desired)?.flat() ?? planReplacement(this.#current, desired);
+  }
+
+  /**
+   * Resolves if the kernel would accept the regular chains and the sets of a table. They are loaded into another table, which the
+   * same transaction deletes. It waits for no change. @throws as `apply`
+   */
+  async tryOut({ family, name, parts }: Table): Promise<void> {
+    await this.#run(planTrial({ family, name: `${name}_trial`, parts }), [], false);
   }
 
   /** Adds or renews elements with timeouts. It starts no process, and waits for no change. @throws KERNEL_REFUSED */

@@ -1,6 +1,7 @@
 /**
  * Network policies of one node: 1,000 over as many endpoints, whole and one change, beside the same rules made by hand:
- * a chain for each policy and endpoint, as text for `nft -f`.
+ * a chain for each policy and endpoint, as text for `nft -f`. Then the cost of a change among 50 and 500 policies, and that of
+ * a policy with 20,000 ranges.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -8,7 +9,7 @@ import { type Ip, ipAdd, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import type { FilterInput, PolicyEndpoint } from "../../features/policy/kernel/filter-input.ts";
 import { PolicyFilter } from "../../features/policy/kernel/policy-filter.ts";
-import { openKernel } from "../../kernel/index.ts";
+import { type Kernel, openKernel } from "../../kernel/index.ts";
 import {
   type LabelSelector,
   labelSelector,
@@ -16,6 +17,7 @@ import {
   type PolicyPeer,
   peerGroup,
 } from "../../policy/index.ts";
+import { writtenPolicy } from "../fakes/random-policies.ts";
 import { run } from "../lab/command.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
@@ -71,9 +73,95 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
     await apply("peer", "add element ip by_hand s3 { 10.1.200.1 }");
     nft("delete table ip by_hand");
   }
+  const further = [...(await growthRows(kernel)), ...(await rangeRows(kernel))];
   kernel.close();
   run(["ip", "netns", "delete", netns]);
-  return { bench: "policy", machine: machine(), rows: steps.flatMap((step) => rowsOf(step, ours, byHand)) };
+  const rows = [...steps.flatMap((step) => rowsOf(step, ours, byHand)), ...further];
+  return { bench: "policy", machine: machine(), rows };
+}
+
+async function growthRows(kernel: Kernel): Promise<readonly BenchRow[]> {
+  // The first round warms the code up.
+  await changeCosts(kernel, 50);
+  const [few, many] = [await changeCosts(kernel, 50), await changeCosts(kernel, 500)];
+  return (["start", "peer", "edit"] as const).map((kind) =>
+    benchRow({ metric: `${kind}_among_500_cpu_ms`, heddle: [many[kind]], peers: { among_50: [few[kind]] } }),
+  );
+}
+
+/** Returns mean CPU times on a node with 50 containers. Each policy selects one of them. */
+async function changeCosts(kernel: Kernel, count: number, repeats = 50) {
+  const members = [parseIp("10.1.128.1")];
+  const among = (i: number, port: number) => ({ ...policy(i, port), endpoints: app(`a${i % 50}`) });
+  const policies = Array.from({ length: count }, (_, i) => among(i, 80));
+  const endpoints = Array.from({ length: 50 }, (_, i) => endpoint(i));
+  let input: FilterInput = { policies, networks, endpoints, remoteMembers: () => members };
+  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+  await filter.update();
+  const mean = async (change: (i: number) => Partial<FilterInput>) => {
+    const { cpuMs } = await costOf(async () => {
+      for (let i = 0; i < repeats; i++) {
+        input = { ...input, ...change(i) };
+        await filter.update();
+      }
+    });
+    return cpuMs / repeats;
+  };
+  const group = clientsOf(3);
+  const costs = {
+    start: await mean((i) => ({ endpoints: [...endpoints, { ...endpoint(i), ips: [address(100 + i)] }] })),
+    peer: await mean((i) => ({ remoteMembers: (id) => (id === group ? [address(1000 + i)] : members) })),
+    edit: await mean((i) => ({ policies: policies.with(1, among(1, 81 + i)) })),
+  };
+  await filter.stop();
+  nft("delete table inet heddle_policy");
+  return costs;
+}
+
+/** Another container starts before the large policy comes, while it is loaded, and afterwards. */
+async function rangeRows(kernel: Kernel, rounds = 3): Promise<readonly BenchRow[]> {
+  const from = Array.from({ length: 20_000 }, (_, i) => ({
+    ipBlock: { cidr: i % 2 === 0 ? `20.${i >> 8}.${i & 255}.0/24` : `2a00:${i.toString(16)}::/32` },
+  }));
+  const ports = Array.from({ length: 1800 }, (_, i) => ({ port: 1000 + 2 * i }));
+  const costs: Record<"before" | "load" | "during" | "after", number[]> = {
+    before: [],
+    load: [],
+    during: [],
+    after: [],
+  };
+  for (let round = 0; round < rounds; round++) {
+    const large = { ...writtenPolicy("web", "large", { ingress: [{ from, ports }] }), endpoints: app("a0") };
+    let input: FilterInput = {
+      policies: [policy(1, 80)],
+      networks,
+      endpoints: [endpoint(0)],
+      remoteMembers: () => [],
+    };
+    const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+    const start = async () => {
+      const ips = [address(input.endpoints.length)];
+      input = { ...input, endpoints: [...input.endpoints, { ...endpoint(1), ips }] };
+      return (await costOf(() => filter.admit(ips))).wallMs;
+    };
+    await filter.update();
+    await start();
+    costs.before.push(await start());
+    input = { ...input, policies: [...input.policies, large] };
+    const load = costOf(() => filter.update());
+    await filter.pass();
+    costs.during.push(await start());
+    costs.load.push((await load).cpuMs);
+    costs.after.push(await start());
+    await filter.stop();
+    nft("delete table inet heddle_policy");
+  }
+  const peers = { without_them: costs.before };
+  return [
+    benchRow({ metric: "load_20000_ranges_cpu_ms", heddle: costs.load, peers: {} }),
+    benchRow({ metric: "start_while_ranges_load_ms", heddle: costs.during, peers }),
+    benchRow({ metric: "start_beside_ranges_ms", heddle: costs.after, peers }),
+  ];
 }
 
 function newCosts(): Readonly<Record<Step, Cost[]>> {

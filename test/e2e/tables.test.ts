@@ -72,7 +72,7 @@ function policyTables(last: number, hasSegment: boolean): readonly Table[] {
       networks: [{ name: "a", pools: [pool], hasSegment }],
       endpoints: [{ network: "a", ips: [db], labels: {}, ...(hasSegment && { port: "hddb" }) }],
       remoteMembers: () => [web],
-    }),
+    }).table,
   );
 }
 

@@ -23,8 +23,8 @@ export const kernelCodes = {
    */
   KERNEL_NFT_REFUSED: {},
   /**
-   * `nft` did not end within a minute and was killed. Another program may block nftables, or a set is very large.
-   * Fix: Look for such a program, and check the size of the sets with `nft list ruleset`.
+   * `nft` did not end within a minute and was killed. The host may be overloaded or out of memory.
+   * Fix: Check the host's load and free memory, and the size of the sets in `nft list ruleset`.
    */
   KERNEL_NFT_TIMEOUT: {},
   /**

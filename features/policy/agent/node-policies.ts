@@ -204,11 +204,11 @@ export class NodePolicies {
     return this.#listeners.add(listener);
   }
 
-  /** Resolves when the packet filter has the current policies and peers, or has failed to load them. */
+  /** Resolves when the packet filter has the current peers, or has failed to load them. */
   async applied(): Promise<void> {
     await this.#started.promise;
     this.#listed = undefined;
-    await this.#update().catch(noop);
+    await this.#filter.pass().catch(noop);
   }
 
   /** Describes the endpoint with this address, also while it is being detached. */
@@ -263,7 +263,7 @@ export class NodePolicies {
     if (endpoint && this.#rollout.concerns(endpoint))
       await this.whenKnown(() => !this.#rollout.concerns(endpoint), policyChangeLimits.newContainerWaitMs);
     this.#listed = undefined;
-    await this.#update();
+    await this.#filter.admit(spec.addresses);
   }
 
   /** Resolves when a condition on the labels of endpoints holds, or after the time. */
@@ -377,6 +377,7 @@ export class NodePolicies {
       learned: (source) => names?.of(source) ?? [],
       networks: [...view.networks.values()].map(({ name, labels, pools, backend }) => ({
         name,
+        tenant: view.tenancy.ofNetwork(name),
         labels,
         hasSegment: hasSegment({ backend }),
         pools: pools.map(({ cidr }) => cidr),

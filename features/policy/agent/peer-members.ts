@@ -37,6 +37,8 @@ export class PeerMembers {
   readonly #known = new Map<string, Members>();
   /** By item of a view, so that one new member of a large group costs one check. */
   readonly #checked = new WeakMap<ServiceViewItem, Checked>();
+  /** Endpoints keep a former policy while its successor is loaded. */
+  readonly #selectors = new Map<string, PeerGroup>();
   #used = new Set<string>();
   #prepared: ReadonlySet<string> = new Set();
 
@@ -47,7 +49,8 @@ export class PeerMembers {
   /** Subscribes to a group when it is asked for the first time. @throws CONTROL_LIMIT */
   of(group: string): readonly Ip[] {
     const { view, group: groupOf } = this.#options;
-    const selector = groupOf(group);
+    const selector = groupOf(group) ?? this.#selectors.get(group);
+    if (selector) this.#selectors.set(group, selector);
     return this.#read(group, (node, ip) => selector !== undefined && mayList(view(), node, selector, ip)).ips;
   }
 
@@ -75,7 +78,7 @@ export class PeerMembers {
     try {
       return [...groups].map((group) => this.#open(group)).every((view) => view.isComplete || view.isOverdue);
     } catch {
-      // The node has too many views. The pass of the packet filter fails for the same reason, and reports it.
+      // The node has too many views. The packet filter reports the policies that lack theirs.
       return true;
     }
   }
@@ -120,6 +123,7 @@ export class PeerMembers {
     this.#views.get(group)?.close(false);
     this.#views.delete(group);
     this.#known.delete(group);
+    this.#selectors.delete(group);
   }
 
   #isWanted(group: string): boolean {

@@ -1,30 +1,33 @@
 /**
  * The chain of all endpoints that the same policies select: it tries the rules of each policy, then refuses. A chain of
  * policies in audit mode records the packet instead, and accepts it. No chain has policies of both modes.
+ *
+ * Many policies form a tree by the hashes of their names. Endpoints whose policies differ in a few share the other branches,
+ * so the table does not grow by policies times endpoints.
  */
 import { hash } from "node:crypto";
-import { type Chain, refusalMark, refuseText, regularChain } from "../../../overlay/index.ts";
+import { refusalMark, refuseText } from "../../../overlay/index.ts";
 import { auditChains, auditRules } from "./audit-recording.ts";
-import { type Direction, open, type PolicyRefusal } from "./filter-table.ts";
+import { type FilterChain, filterChain, hashedChain, jumpTo } from "./filter-chain.ts";
+import { type Direction, type NameSelection, open, type PolicyRefusal } from "./filter-table.ts";
 import type { PolicyChain } from "./policy-chain.ts";
 
-export interface EndpointChain {
-  readonly name: string;
-  /** All chains that the table needs for it. */
-  readonly chains: readonly Chain[];
+export interface EndpointChain extends FilterChain {
   readonly policies: readonly PolicyChain[];
+  /** The rules by name of its policies. */
+  readonly names: readonly NameSelection[];
   readonly refusal?: PolicyRefusal & { readonly mark: number };
 }
 
+/** One per hex digit. */
+const branchesMax = 16;
+/** Linux allows 16 nested jumps. */
+const treeDepthMax = 4;
 const nameMax = 120;
 const prefixes = { enforced: "e", audit: "a" } as const;
 
-export const openChain: EndpointChain = { name: open, chains: [], policies: [] };
-export const closedChain: EndpointChain = {
-  name: "closed",
-  chains: [regularChain("closed", [refuseText("unlabelled")])],
-  policies: [],
-};
+export const openChain: EndpointChain = { ...filterChain(open, []), policies: [], names: [] };
+export const closedChain: EndpointChain = { ...openChain, name: "closed", rules: [refuseText("unlabelled")] };
 
 export function isAuditChain(name: string): boolean {
   return name.startsWith(prefixes.audit);
@@ -39,39 +42,27 @@ export function endpointChain(policies: readonly PolicyChain[], direction: Direc
   const [only] = policies;
   if (!only) return openChain;
   if (policies.length === 1) return soleChain(only, direction);
-  const names = policies.map(({ name }) => name).sort();
-  const { prefix, rules, chains, refusal } = ending(policies, direction);
-  const joined = `${prefix}_${names.join("_")}`;
-  const name = joined.length <= nameMax ? joined : `${prefix}${hash("sha256", joined)}`;
-  const jumps = [...names.map((target) => `jump ${target}`), ...rules];
-  return {
-    name,
-    chains: [
-      ...chains,
-      ...policies.map((policy) => regularChain(policy.name, policy.rules)),
-      regularChain(name, jumps),
-    ],
-    policies,
-    refusal,
-  };
+  const branches = branchesOf(policies, 0);
+  const joined = branches.map(({ name }) => name).join("_");
+  const name = joined.length < nameMax ? joined : hash("sha256", joined);
+  return ended(filterChain(name, branches.map(jumpTo)), policies, direction);
+}
+
+function branchesOf(policies: readonly PolicyChain[], depth: number): readonly FilterChain[] {
+  const branches =
+    policies.length <= branchesMax || depth === treeDepthMax
+      ? policies.map(({ chain }) => chain)
+      : [...Map.groupBy(policies, ({ keyHash }) => keyHash[depth]).values()].map((alike) =>
+          hashedChain("g", branchesOf(alike, depth + 1).map(jumpTo)),
+        );
+  return branches.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 const soleChains = new WeakMap<PolicyChain, EndpointChain>();
 
 /** With a single policy, as is common, the endpoint's chain has the rules itself. That saves a jump and a chain. */
 function soleChain(policy: PolicyChain, direction: Direction): EndpointChain {
-  const known = soleChains.get(policy);
-  if (known) return known;
-  const { prefix, rules, chains, refusal } = ending([policy], direction);
-  const name = `${prefix}_${policy.name}`;
-  const made: EndpointChain = {
-    name,
-    chains: [...chains, regularChain(name, [...policy.rules, ...rules])],
-    refusal,
-    policies: [policy],
-  };
-  soleChains.set(policy, made);
-  return made;
+  return soleChains.getOrInsertComputed(policy, () => ended(policy.chain, [policy], direction));
 }
 
 const jointChains = new WeakMap<
@@ -92,28 +83,37 @@ export function jointChain(
   return joint;
 }
 
+const resolverChains = new WeakMap<EndpointChain, EndpointChain | undefined>();
+
 /**
  * Returns the chain for an endpoint's queries to other resolvers on its node, if a policy of its egress chain limits
  * queries. Such a resolver would answer any name.
  */
 export function resolverChain(egress: EndpointChain | undefined): EndpointChain | undefined {
-  const limiting = egress?.policies.filter(({ limitsQueries }) => limitsQueries) ?? [];
-  if (limiting.length === 0) return undefined;
-  const { prefix, rules, chains, refusal } = ending(limiting, "egress");
-  const name = `${prefix}_resolver_${refusal.mark}`;
-  return { name, chains: [...chains, regularChain(name, rules)], policies: [], refusal };
+  if (!egress) return undefined;
+  return resolverChains.getOrInsertComputed(egress, () => {
+    const limiting = egress.policies.filter(({ policy }) => policy.limitsQueries);
+    if (limiting.length === 0) return undefined;
+    const chain = ended(filterChain("resolver", []), limiting, "egress");
+    return { ...chain, name: `${chain.name}_${chain.refusal?.mark}`, policies: [], names: [] };
+  });
 }
 
-/** The last rules of a chain. Their mark depends on names only, so a policy keeps its count when its rules change. */
-function ending(selecting: readonly PolicyChain[], direction: Direction) {
-  const policies = selecting.map(({ key }) => key).sort();
-  const cause = `${direction} ${policies.join()}`;
-  if (!selecting[0]?.isAudit) {
-    const refusal = { mark: refusalMark(cause), direction, policies };
-    return { prefix: prefixes.enforced, rules: [refuseText(cause)], chains: [], refusal };
-  }
-  const mark = refusalMark(`audit ${cause}`);
-  const chains = auditChains(mark).map((name) => regularChain(name));
-  const refusal = { mark, direction, policies, isAudit: true } as const;
-  return { prefix: prefixes.audit, rules: auditRules(mark), chains, refusal };
+/** Adds the last rules. Their mark depends on names only, so a policy keeps its count when its rules change. */
+function ended(chain: FilterChain, policies: readonly PolicyChain[], direction: Direction): EndpointChain {
+  const isAudit = policies[0]?.policy.isAudit;
+  const keys = policies.map(({ key }) => key).sort();
+  const cause = `${direction} ${keys.join()}`;
+  const mark = refusalMark(isAudit ? `audit ${cause}` : cause);
+  const recording = isAudit ? auditChains(mark).map((name) => filterChain(name, [])) : [];
+  const names = policies.flatMap(({ selections }) => selections.filter((each) => each.kind === "names"));
+  return {
+    ...chain,
+    name: `${isAudit ? prefixes.audit : prefixes.enforced}_${chain.name}`,
+    rules: [...chain.rules, ...(isAudit ? auditRules(mark) : [refuseText(cause)])],
+    needs: [...chain.needs, ...recording],
+    policies,
+    names: [...new Set(names)],
+    refusal: { mark, direction, policies: keys, ...(isAudit && { isAudit }) },
+  };
 }

@@ -20,8 +20,9 @@ import {
 import { declared } from "../declared.ts";
 import { auditRecording } from "./audit-recording.ts";
 import { EndpointSets } from "./endpoint-sets.ts";
-import { type Direction, directions, type FilterTable, type Members } from "./filter-table.ts";
+import { type Direction, directions, type FilterTable } from "./filter-table.ts";
 import { segmentParts, segmentRules } from "./segment-parts.ts";
+import type { Selected } from "./selections.ts";
 
 /** The side of the endpoint that a direction decides about, its link, and the priority of its base chain. */
 const sides = { egress: ["saddr", "iifname", 0], ingress: ["daddr", "oifname", 1] } as const;
@@ -41,10 +42,11 @@ export function filterTables(
   const { packets, frames } = declared.tables;
   const segments = table.segments && segmentParts(table.segments);
   const audited: number[] = [];
-  for (const { mark, isAudit } of table.refusals.values()) if (isAudit) audited.push(mark);
+  for (const [mark, { isAudit }] of table.refusals) if (isAudit) audited.push(mark);
   const parts = [
     ...refusalChainsText,
     ...families.flatMap((family) => setsOf(table, learned, family)),
+    namedSet("numbers", "inet_service . mark", memberGroups(table, "numbers", 4), "first"),
     ...endpointSets.of(table),
     ...table.chains.values(),
     ...directions.map((direction) => directionChain(direction, segments !== undefined)),
@@ -65,8 +67,14 @@ function setsOf(
 ): readonly NamedSet[] {
   const names = oneGroup(learned.filter((element) => isOfFamily(element, family)));
   return [
-    namedSet(`peers${family}`, `${type} . mark`, memberGroups(table.peers, family), "first"),
-    namedSet(`ports${family}`, `${type} . inet_service . mark`, memberGroups(table.ports, family), "first"),
+    namedSet(`peers${family}`, `${type} . mark`, memberGroups(table, "peers", family), "first"),
+    namedSet(
+      `ports${family}`,
+      `${type} . inet_service . mark`,
+      memberGroups(table, "ports", family),
+      "first",
+    ),
+    namedSet(`ranges${family}`, `${type} . mark`, memberGroups(table, "ranges", family), "first"),
     namedSet(`names${family}`, `${type} . ${type} . mark; flags timeout`, names, "first"),
     ...directions.map((direction) => {
       const pools = oneGroup(table[direction].guarded.values().filter((pool) => cidrFamily(pool) === family));
@@ -81,9 +89,15 @@ const knownGroups = {
   6: new WeakMap<object, Map<string, string>>(),
 };
 
-function memberGroups(selections: Members, family: Family): ReadonlyMap<number, Elements> {
+/** Port numbers count as IPv4. */
+function memberGroups(
+  table: FilterTable,
+  wanted: Selected["kind"],
+  family: Family,
+): ReadonlyMap<number, Elements> {
   const groups = new Map<number, Elements>();
-  for (const [number, members] of selections) {
+  for (const [{ kind, number }, members] of table.members) {
+    if (kind !== wanted) continue;
     let group = knownGroups[family].get(members);
     if (!group) {
       group = new Map();

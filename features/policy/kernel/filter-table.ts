@@ -9,6 +9,7 @@
  * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
  *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
  * - Two more sets contain the named ports of pods, as triples of an address, a port and the number of a selection.
+ * - Three more contain the longer lists of address ranges and of ports (listed-values.ts).
  * - Two more contain the addresses that endpoints have learned from DNS, with timeouts (learned-sets.ts).
  * - While a policy limits queries, a base chain on `input` and two maps keep its endpoints from the node's other resolvers.
  *
@@ -16,6 +17,7 @@
  */
 import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import type { Chain } from "../../../overlay/index.ts";
+import type { Selection } from "./selections.ts";
 
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["egress", "ingress"];
@@ -59,17 +61,13 @@ export interface NameSelection {
   readonly patterns: readonly string[];
 }
 
-export type Members = ReadonlyMap<number, ReadonlySet<string>>;
-
 export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
   /** By name. A chain stays the same object, so the keeper does not compare it. */
   readonly chains: ReadonlyMap<string, Chain>;
   /** By the mark of the refused packets (nft/refusals.ts). */
-  readonly refusals: ReadonlyMap<number, PolicyRefusal & { readonly mark: number }>;
-  /** Addresses by the number of their selection. */
-  readonly peers: Members;
-  /** `ADDRESS . PORT` by the number of their selection. */
-  readonly ports: Members;
+  readonly refusals: ReadonlyMap<number, PolicyRefusal>;
+  /** The elements of each selection, without its number. */
+  readonly members: ReadonlyMap<Selection, ReadonlySet<string>>;
   /** The rules by name that apply to each address of an endpoint. */
   readonly named: ReadonlyMap<Ip, readonly NameSelection[]>;
   /** Endpoint whose queries are limited → its chain for queries to other resolvers of the node. */
@@ -78,3 +76,14 @@ export interface FilterTable extends Readonly<Record<Direction, DirectionTable>>
 }
 
 export const open = "";
+
+const noEndpoints: DirectionTable = { verdicts: new Map(), guarded: new Set() };
+export const emptyTable: FilterTable = {
+  egress: noEndpoints,
+  ingress: noEndpoints,
+  chains: new Map(),
+  refusals: new Map(),
+  members: new Map(),
+  named: new Map(),
+  resolvers: new Map(),
+};

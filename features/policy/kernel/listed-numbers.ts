@@ -18,7 +18,7 @@ function objectsOf(found: Listings, table: keyof typeof declared.tables): readon
 /** Returns the numbers of selections that the rules use, and possibly others. */
 export function selectionNumbers(found: Listings): ReadonlySet<number> {
   const texts = objectsOf(found, "packets").map(({ rule }) => JSON.stringify(rule?.expr ?? ""));
-  const lookups = texts.filter((text) => /"@(peers|ports|names)[46]"/.test(text));
+  const lookups = texts.filter((text) => /"@((peers|ports|names|ranges)[46]|numbers)"/.test(text));
   return new Set(lookups.flatMap((text) => text.match(/\b\d+\b/g) ?? []).map(Number));
 }
 

@@ -1,5 +1,6 @@
 /**
- * Designs the packet filter of network policies at each change, and hands it to its keeper. Passes run one at a time.
+ * Designs the packet filter of network policies at each change, and hands it to its keeper. Passes run one at a time,
+ * and each is short: a large change takes many, and a policy that the kernel refuses is left out (filter-loading.ts).
  *
  * Learned addresses are written between passes, in transactions of their own, so a DNS answer costs no design of the table.
  *
@@ -8,6 +9,7 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   type KernelFailure,
@@ -16,18 +18,24 @@ import {
   TableKeeper,
   type TableKernel,
 } from "../../../overlay/index.ts";
+import type { NetworkPolicy } from "../../../policy/index.ts";
 import { declared } from "../declared.ts";
-import { FilterDesigner } from "./design-filter.ts";
+import { type FilterDesign, FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { EndpointSets } from "./endpoint-sets.ts";
 import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import { filterTables } from "./filter-parts.ts";
 import { type Direction, type FilterTable, open, type PolicyRefusal } from "./filter-table.ts";
 import { LearnedSets, type Lifetimes, timedElements } from "./learned-sets.ts";
+import { filterLimits } from "./limits.ts";
 import { hasRules, hasSameChains, portNumbers, selectionNumbers } from "./listed-numbers.ts";
+import type { PolicyChain } from "./policy-chain.ts";
+import { findRefused } from "./refused-policies.ts";
 
 /** Delay before refused rules of network policies are tried again. */
 export const filterRetryMs = 2000;
+
+const tableTitle = `nft table ${declared.tables.packets.name}`;
 
 export interface PolicyFilterOptions {
   readonly kernel: TableKernel;
@@ -46,13 +54,17 @@ export interface PolicyFilterStatus {
 
 export class PolicyFilter {
   readonly #options: PolicyFilterOptions;
-  #designer = new FilterDesigner();
+  readonly #designer = new FilterDesigner();
   readonly #learned: LearnedSets;
   readonly #endpointSets = new EndpointSets();
   readonly #keeper: TableKeeper;
   #isStopped = false;
   /** Undefined before the first pass. Without `table`, the kernel has none. */
-  #applied: { readonly table: FilterTable | undefined } | undefined;
+  #applied: FilterDesign | undefined;
+  /** Addresses of endpoints that wait in `admit`. */
+  readonly #arriving = new Set<Ip>();
+  readonly #refused = new Map<NetworkPolicy, FabricError>();
+  #retrial: Timer | undefined;
   /** Set before `#applied`, because samples can arrive before the nft that starts them has ended. */
   #arrivingRefusals: FilterTable["refusals"] | undefined;
   /** Another program has changed the kernel's tables, and no pass has begun to repair them. */
@@ -76,9 +88,10 @@ export class PolicyFilter {
   get status(): PolicyFilterStatus {
     const table = this.#applied?.table;
     const { recordingProblem } = this.#keeper;
+    const problem = this.#problem ?? (this.#refusal && problemOf(tableTitle, this.#refusal));
     return {
       hasSegments: table?.segments !== undefined,
-      ...(this.#problem && { problem: this.#problem }),
+      ...(problem && { problem }),
       ...(table && recordingProblem && { recordingProblem }),
     };
   }
@@ -130,7 +143,7 @@ export class PolicyFilter {
     this.#keeper.follow(this.#options.clock, () => {
       this.#isDamaged = true;
       // The status reports a failure, and the pass has scheduled another.
-      return this.update().catch(() => undefined);
+      return this.pass().catch(() => undefined);
     });
   }
 
@@ -138,7 +151,30 @@ export class PolicyFilter {
    * Resolves when the kernel has the state of this moment or a later one. Calls during a pass share the next one.
    * @throws KERNEL_NFT_REFUSED, KERNEL_NFT_MISSING, KERNEL_NFT_TIMEOUT; it is tried again later
    */
-  update(): Promise<void> {
+  async update(): Promise<void> {
+    do await this.pass();
+    while (this.#applied?.isLoading && !this.#isStopped);
+    if (this.#refusal) throw this.#refusal;
+  }
+
+  /** Like `update`, for an endpoint that has no interface yet. It waits only for the policies that select this endpoint. */
+  async admit(ips: readonly Ip[]): Promise<void> {
+    for (const ip of ips) this.#arriving.add(ip);
+    try {
+      for (;;) {
+        await this.pass();
+        const waiting = ips.find((ip) => this.#applied?.waiting.has(ip));
+        if (waiting === undefined) return;
+        const refusal = this.#applied?.waiting.get(waiting);
+        if (refusal) throw refusal;
+      }
+    } finally {
+      for (const ip of ips) this.#arriving.delete(ip);
+    }
+  }
+
+  /** Like `update`, but endpoints keep their previous rules while large or refused policies are missing. */
+  pass(): Promise<void> {
     if (this.#next) return this.#next;
     const next = this.#running.then(() => {
       this.#next = undefined;
@@ -155,6 +191,12 @@ export class PolicyFilter {
     this.#retry?.cancel();
     await Promise.all([this.#keeper.close(), this.#running]);
     this.#retry?.cancel();
+    this.#retrial?.cancel();
+  }
+
+  /** Why an endpoint cannot get its rules. */
+  get #refusal(): FabricError | undefined {
+    return this.#applied?.waiting.values().find(Boolean);
   }
 
   #chainOf(direction: Direction, ip: Ip): string {
@@ -178,16 +220,69 @@ export class PolicyFilter {
 
   async #pass(): Promise<void> {
     this.#retry?.cancel();
+    try {
+      await this.#load().catch(async (error: unknown) => {
+        const suspects = this.#designer
+          .missingPolicies(this.#applied)
+          .filter(({ policy }) => !this.#refused.has(policy));
+        const refused = await this.#findRefused(suspects);
+        if (refused.size === 0) throw error;
+        for (const [policy, refusal] of refused) this.#refused.set(policy, refusal);
+        await this.#load();
+      });
+      this.#problem = undefined;
+    } catch (error) {
+      this.#problem = problemOf(tableTitle, error);
+      if (!this.#isStopped) this.#retry = this.#options.clock.setTimer(filterRetryMs, () => this.#continue());
+      throw error;
+    }
+    if (this.#applied?.isLoading) this.#continue();
+    if (this.#refused.size > 0 && !this.#isStopped)
+      this.#retrial ??= this.#options.clock.setTimer(filterLimits.refusedPolicyRetryMs, () =>
+        detach("try refused policies again", this.#tryRefused()),
+      );
+  }
+
+  /** The status reports a failure, and the pass has scheduled another. */
+  #continue(): void {
+    if (!this.#isStopped)
+      detach(
+        "load the policies' rules",
+        this.pass().catch(() => undefined),
+      );
+  }
+
+  /** Runs beside the passes. */
+  async #tryRefused(): Promise<void> {
+    const tried = [...this.#refused.keys()];
+    const suspects = this.#designer
+      .missingPolicies(this.#applied)
+      .filter(({ policy }) => this.#refused.has(policy));
+    const refused = await this.#findRefused(suspects).finally(() => {
+      this.#retrial = undefined;
+    });
+    for (const policy of tried) if (!refused.has(policy)) this.#refused.delete(policy);
+    this.#continue();
+  }
+
+  #findRefused(suspects: readonly PolicyChain[]): ReturnType<typeof findRefused> {
+    return findRefused(suspects, async (policies) => {
+      for (const table of filterTables(this.#designer.trial(policies))) await this.#keeper.tryOut(table);
+    });
+  }
+
+  async #load(): Promise<void> {
     let isRepair = this.#isDamaged;
     this.#isDamaged = false;
-    let table: FilterTable | undefined;
+    let design: FilterDesign | undefined;
     let forgotten: Lifetimes = new Map();
     try {
       await this.#keeper.apply(async (found) => {
         // Another program's change may have preceded its notification.
         isRepair ||= found !== undefined && !hasRules(found) && (!this.#applied || !!this.#applied.table);
         const input = this.#options.input();
-        table = this.#design(input, found);
+        design = this.#design(input, found);
+        const { table } = design;
         this.#arrivingRefusals = table?.refusals;
         const isWhole = found !== undefined || !this.#applied?.table || !table;
         const { additions, removals } = this.#learned.follow(
@@ -196,42 +291,36 @@ export class PolicyFilter {
           isWhole,
         );
         forgotten = removals;
-        if (isWhole)
-          return filterTables(
-            table,
-            [...additions].map(([element, ms]) => `${element} timeout ${ms / 1000}s`),
-            this.#endpointSets,
-          );
-        await this.#renew(additions);
-        return filterTables(table, [], this.#endpointSets);
+        if (!isWhole) await this.#renew(additions);
+        const learned = isWhole
+          ? [...additions].map(([element, ms]) => `${element} timeout ${ms / 1000}s`)
+          : [];
+        return filterTables(table, learned, this.#endpointSets);
       });
       await this.#renew(forgotten);
-      this.#applied = { table };
-      this.#problem = undefined;
-      if (table && isRepair) this.#repairs.notify();
     } catch (error) {
       this.#isDamaged ||= isRepair;
-      this.#problem = problemOf(`nft table ${declared.tables.packets.name}`, error);
-      if (!this.#isStopped)
-        this.#retry = this.#options.clock.setTimer(filterRetryMs, () =>
-          detach(
-            "repair the policies' rules",
-            this.update().catch(() => undefined),
-          ),
-        );
       throw error;
     }
+    this.#applied = design;
+    if (design?.table && isRepair) this.#repairs.notify();
   }
 
   /** Numbers the selections anew if the kernel has other chains, whose numbers may mean something else. */
-  #design(input: FilterInput, found: Listings | undefined): FilterTable | undefined {
-    if (!found?.size) return this.#designer.design(input);
+  #design(input: FilterInput, found: Listings | undefined): FilterDesign {
+    const facts = {
+      loaded: this.#applied,
+      isWhole: found !== undefined,
+      arriving: this.#arriving,
+      refused: this.#refused,
+    };
+    if (!found?.size) return this.#designer.design(input, facts);
     const ports = portNumbers(found);
     this.#designer.portNumbers = ports;
-    const table = this.#designer.design(input);
-    if (hasSameChains(found, filterTables(table))) return table;
-    this.#designer = new FilterDesigner(selectionNumbers(found));
+    const design = this.#designer.design(input, facts);
+    if (hasSameChains(found, filterTables(design.table))) return design;
+    this.#designer.renumber(selectionNumbers(found));
     this.#designer.portNumbers = ports;
-    return this.#designer.design(input);
+    return this.#designer.design(input, facts);
   }
 }

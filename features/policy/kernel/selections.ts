@@ -2,60 +2,104 @@
  * Numbers the selections of a node's rules, and lists their members. A selection with unchanged members keeps its set,
  * so that the comparison of two tables skips it.
  */
-import { GroupIndex, portGroupId } from "../../../policy/index.ts";
+import { hash } from "node:crypto";
+import {
+  GroupIndex,
+  isGroupNetwork,
+  type LabelledNetwork,
+  type NamedPort,
+  type PeerGroup,
+  portGroupId,
+} from "../../../policy/index.ts";
 import type { FilterInput, PolicyEndpoint, PortMember } from "./filter-input.ts";
-import type { FilterTable } from "./filter-table.ts";
-import type { Selected, Selection } from "./policy-chain.ts";
+import type { Direction } from "./filter-table.ts";
+
+/** Its kind names the sets that have its members. */
+export type Selected =
+  /** The members of a peer group while it selects these networks (`chosenNetworks`). */
+  | { readonly kind: "peers"; readonly group: PeerGroup; readonly networks: string }
+  /** The pods' ports with this name. An ingress rule needs only those of this node. */
+  | { readonly kind: "ports"; readonly port: NamedPort; readonly direction: Direction }
+  /** The addresses that the source has learned for these names, which are sorted. */
+  | { readonly kind: "names"; readonly patterns: readonly string[] }
+  /** The first addresses or ports of ranges that have one size. */
+  | { readonly kind: "ranges" | "numbers"; readonly values: readonly string[] };
+
+/** Its members have its number in the sets. `id` is the same for the same meaning in every process. */
+export type Selection = Selected & { readonly id: string; readonly number: number };
 
 interface KnownMembers {
   readonly own: readonly string[];
-  readonly remote: readonly (readonly (string | PortMember)[])[];
+  readonly remote: readonly (string | PortMember)[];
   readonly all: ReadonlySet<string>;
 }
 
-export class Selections {
-  /** By what they select. A number never gets another meaning, so compiled policies stay valid. */
-  readonly #byContent = new Map<string, Selection>();
-  readonly #taken: ReadonlySet<number>;
-  #lastNumber = 0;
-  #own: (FilterInput & { readonly peers: ReturnType<typeof peersByGroup> }) | undefined;
-  readonly #known = new WeakMap<Selection, KnownMembers>();
+interface OwnMembers extends Pick<FilterInput, "policies" | "endpoints"> {
+  /** By group. */
+  readonly peers: ReadonlyMap<string, readonly string[]>;
+  /** By `PROTOCOL/NAME`. */
+  readonly ports: ReadonlyMap<string, readonly string[]>;
+}
 
-  /** `taken`: numbers that no selection may get. */
-  constructor(taken: ReadonlySet<number>) {
-    this.#taken = taken;
-  }
+const none: readonly string[] = [];
+
+/** Returns the names of the networks that a group selects by their labels. */
+export function chosenNetworks(group: PeerGroup, networks: readonly LabelledNetwork[]): string {
+  if (group.peer.kind === "pods" || !group.peer.networks) return "";
+  return networks.flatMap((network) => (isGroupNetwork(group, network) ? network.name : [])).join();
+}
+
+export class Selections {
+  /** By id. A number never gets another meaning, so compiled policies stay valid. */
+  readonly #byId = new Map<string, Selection>();
+  #taken: ReadonlySet<number> = new Set();
+  #lastNumber = 0;
+  readonly #known = new WeakMap<Selection, KnownMembers>();
+  #own: OwnMembers | undefined;
 
   of(selected: Selected): Selection {
-    const key = selected.kind === "peers" ? selected.groups.join() : JSON.stringify(selected);
-    const selection = this.#byContent.get(key) ?? { ...selected, number: this.#nextNumber() };
-    this.#byContent.set(key, selection);
-    return selection;
+    const id = hash("sha256", JSON.stringify(selected), "base64");
+    return this.#byId.getOrInsertComputed(id, () => ({ ...selected, id, number: this.#nextNumber() }));
   }
 
-  /** Returns the members of the used selections, and forgets the others. */
-  members(used: ReadonlySet<Selection>, input: FilterInput): Pick<FilterTable, "peers" | "ports"> {
-    for (const [key, selection] of this.#byContent) if (!used.has(selection)) this.#byContent.delete(key);
+  /** Gives all later selections new numbers, and none of these. */
+  renumber(taken: ReadonlySet<number>): void {
+    this.#taken = taken;
+    this.#byId.clear();
+  }
+
+  keepOnly(used: ReadonlySet<Selection>): void {
+    for (const [id, selection] of this.#byId) if (!used.has(selection)) this.#byId.delete(id);
+  }
+
+  /** @throws what the input throws */
+  members(selection: Selection, input: FilterInput): ReadonlySet<string> {
+    const known = this.#known.get(selection);
+    // The new labels of networks belong to the new policies, which an endpoint with this selection does not have yet.
+    if (
+      known &&
+      selection.kind === "peers" &&
+      selection.networks !== chosenNetworks(selection.group, input.networks)
+    )
+      return known.all;
+    const [own, remote] = this.#sources(selection, input);
+    if (known && isSame(known.own, own) && isSame(known.remote, remote)) return known.all;
+    const all = new Set(own);
+    for (const member of remote) all.add(typeof member === "string" ? member : portElement(member));
+    this.#known.set(selection, { own, remote, all });
+    return all;
+  }
+
+  #sources(selection: Selection, input: FilterInput): readonly [KnownMembers["own"], KnownMembers["remote"]] {
+    if (selection.kind === "names") return [none, none];
+    if ("values" in selection) return [selection.values, none];
     if (this.#own?.endpoints !== input.endpoints || this.#own.policies !== input.policies)
-      this.#own = { ...input, peers: peersByGroup(input) };
-    const ownPeers = this.#own.peers;
-    const ownPorts = portsByName(used.values().some(({ kind }) => kind === "ports") ? input.endpoints : []);
-    const { remotePorts = () => [] } = input;
-    const peers = new Map<number, ReadonlySet<string>>();
-    const ports = new Map<number, ReadonlySet<string>>();
-    for (const selection of used) {
-      if (selection.kind === "names") continue;
-      if (selection.kind === "peers") {
-        const own = selection.groups.flatMap((id) => ownPeers.get(id) ?? []);
-        peers.set(selection.number, this.#union(selection, own, selection.groups.map(input.remoteMembers)));
-        continue;
-      }
-      const own = selection.ports.flatMap(({ protocol, name }) => ownPorts.get(`${protocol}/${name}`) ?? []);
-      const remote =
-        selection.direction === "egress" ? selection.ports.map(portGroupId).map(remotePorts) : [];
-      ports.set(selection.number, this.#union(selection, own, remote));
-    }
-    return { peers, ports };
+      this.#own = { ...input, peers: peersByGroup(input), ports: portsByName(input.endpoints) };
+    if (selection.kind === "peers")
+      return [this.#own.peers.get(selection.group.id) ?? none, input.remoteMembers(selection.group.id)];
+    const { port, direction } = selection;
+    const remote = direction === "egress" ? input.remotePorts?.(portGroupId(port)) : undefined;
+    return [this.#own.ports.get(`${port.protocol}/${port.name}`) ?? none, remote ?? none];
   }
 
   #nextNumber(): number {
@@ -63,40 +107,21 @@ export class Selections {
     while (this.#taken.has(this.#lastNumber));
     return this.#lastNumber;
   }
-
-  #union(
-    selection: Selection,
-    own: KnownMembers["own"],
-    remote: KnownMembers["remote"],
-  ): ReadonlySet<string> {
-    const known = this.#known.get(selection);
-    if (known && isSame(known.own, own) && isSame(known.remote, remote)) return known.all;
-    const all = new Set(own);
-    for (const members of remote)
-      for (const member of members) all.add(typeof member === "string" ? member : portElement(member));
-    this.#known.set(selection, { own, remote, all });
-    return all;
-  }
 }
 
-function peersByGroup({ policies, endpoints }: FilterInput): ReadonlyMap<string, readonly string[]> {
+function peersByGroup({ policies, endpoints }: FilterInput): OwnMembers["peers"] {
   const index = GroupIndex.of(policies);
   const members = new Map<string, string[]>();
   for (const endpoint of endpoints)
-    for (const id of index.groupsOf(endpoint)) append(members, id, endpoint.ips);
+    for (const id of index.groupsOf(endpoint)) members.getOrInsert(id, []).push(...endpoint.ips);
   return members;
 }
 
-/** By `PROTOCOL/NAME`. */
-function portsByName(endpoints: readonly PolicyEndpoint[]): ReadonlyMap<string, readonly string[]> {
+function portsByName(endpoints: readonly PolicyEndpoint[]): OwnMembers["ports"] {
   const members = new Map<string, string[]>();
   for (const { pod, ips } of endpoints)
     for (const { name, protocol, port } of typeof pod === "object" ? pod.namedPorts : [])
-      append(
-        members,
-        `${protocol}/${name}`,
-        ips.map((ip) => portElement({ ip, port })),
-      );
+      members.getOrInsert(`${protocol}/${name}`, []).push(...ips.map((ip) => portElement({ ip, port })));
   return members;
 }
 
@@ -104,12 +129,6 @@ function portElement({ ip, port }: PortMember): string {
   return `${ip} . ${port}`;
 }
 
-function append(lists: Map<string, string[]>, key: string, items: readonly string[]): void {
-  const list = lists.get(key);
-  if (list) list.push(...items);
-  else lists.set(key, [...items]);
-}
-
 function isSame(a: readonly unknown[], b: readonly unknown[]): boolean {
-  return a.length === b.length && a.every((each, i) => each === b[i]);
+  return a === b || (a.length === b.length && a.every((each, i) => each === b[i]));
 }

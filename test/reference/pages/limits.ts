@@ -95,6 +95,7 @@ const sections: readonly Section[] = [
       "handOverMs",
       "socketPollMs",
       "policyChangeLimits",
+      "filterLimits",
       "policyCopyLimits",
       "policyMembersWaitMs",
       "podWaitMs",

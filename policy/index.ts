@@ -13,7 +13,7 @@ export {
   usesDomainNames,
 } from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
-export { type KubernetesPolicy, policyBytesMax, policyShape } from "./kubernetes-form.ts";
+export { type KubernetesPolicy, policyShape } from "./kubernetes-form.ts";
 export { type LabelSelector, type Labels, labelSelector, matchesLabels } from "./label-selector.ts";
 export { isLabelKey, isLabelValue, labelSyntax } from "./label-syntax.ts";
 export {
@@ -56,6 +56,7 @@ export {
 } from "./pod.ts";
 export { defaultPolicyNetwork, inAuditMode, plainPolicy, policyOf } from "./policy-of.ts";
 export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
+export { isLargePolicy, policyBytesMax, policyRulesBytesMax, sizeMistake } from "./policy-size.ts";
 export { assertEffective, auditWarnings, policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 export {

@@ -51,6 +51,7 @@ const cidr = z.string().refine((value) => blockOf(value) !== undefined, {
 const ipBlock = z
   .strictObject({ cidr, except: z.array(cidr).optional() })
   .superRefine(({ cidr: whole, except = [] }, context) => {
+    if (except.length === 0) return;
     const outer = blockOf(whole);
     const stray = except.findIndex((each) => {
       const inner = blockOf(each);
@@ -149,8 +150,6 @@ const objectName = z
 
 export const policyApiVersion = "networking.k8s.io/v1";
 export const policyKind = "NetworkPolicy";
-/** Maximum size of a stored policy. */
-export const policyBytesMax = 64 * 1024;
 
 /** `CLUSTER:NAMESPACE`, each a DNS label. */
 const scopeCharsMax = 127;

@@ -7,9 +7,10 @@ import { FabricError } from "../base/errors/index.ts";
 import { checkBounded, parseYaml, type YamlRole } from "../base/files/index.ts";
 import { isOwnAnnotation } from "./annotations.ts";
 import { explainIssue, hiddenCause } from "./explain-mistake.ts";
-import { type KubernetesPolicy, policyBytesMax } from "./kubernetes-form.ts";
+import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import { type ManifestObject, manifestObjects, mayHoldPolicy, type Path } from "./manifest-objects.ts";
 import { plainPolicy } from "./policy-of.ts";
+import { sizeMistake } from "./policy-size.ts";
 import { listedPolicyShape } from "./stored-policy.ts";
 import { whyValueIsNeeded, withoutNulls } from "./written-values.ts";
 
@@ -97,12 +98,8 @@ class ManifestReader {
     const key = `${policy.metadata.namespace}/${policy.metadata.name}`;
     const earlier = this.#places.get(key);
     if (earlier !== undefined) throw invalid(file, line, `policy ${key} is also in ${earlier}; remove one`);
-    if (Buffer.byteLength(JSON.stringify(policy)) > policyBytesMax)
-      throw invalid(
-        file,
-        line,
-        `policy ${key} has more than ${policyBytesMax} bytes; split it, as policies add up`,
-      );
+    const mistake = sizeMistake(policy);
+    if (mistake) throw invalid(file, line, `policy ${key} ${mistake}`);
     this.#places.set(key, `${file.name}, line ${line}`);
     this.policies.push(policy);
   }

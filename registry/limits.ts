@@ -1,6 +1,7 @@
 /**
  * Limits and times of a server's registry, collected for display and documentation. Each is defined where it is used.
  */
+import { policyRulesBytesMax } from "../policy/index.ts";
 import { aclLimits } from "./acl/acl-checks.ts";
 import { aclSweepMs } from "./acl/acl-sweeper.ts";
 import { rulesDepthMax } from "./acl/hcl.ts";
@@ -31,6 +32,7 @@ import { groupLimits } from "./kv/write-groups.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
 import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";
 import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
+import { ownerPolicyLimits } from "./policy/owner-limits.ts";
 import { publicAddressHoldMs } from "./public-addresses/holds.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-rules.ts";
@@ -91,6 +93,8 @@ export const registryLimits = {
   txnOperationsMax,
   networkPoliciesMax,
   networkPolicyBytesMax,
+  policyRulesBytesMax,
+  ...ownerPolicyLimits,
   clusterPoliciesMax,
   clusterPolicyBytesMax,
   queriesMax,

@@ -13,6 +13,7 @@ import {
   type ListedPolicy,
   loadPolicyReader,
   namesakeScope,
+  policyBytesMax,
   policyOf,
   policyWarnings,
 } from "../../policy/index.ts";
@@ -25,8 +26,6 @@ import { table } from "../table.ts";
 import { tenantOfToken } from "../token-tenant.ts";
 
 export const policiesPath = "/v1/heddle/policies";
-/** Half of what a request may have, and more than the largest policy. */
-const partBytesMax = 512 * 1024;
 
 interface ApplyOptions extends RemoteOptions, ConfirmFlags {
   readonly network?: string;
@@ -165,10 +164,10 @@ function namesakeWarnings(policy: KubernetesPolicy, listed: readonly ListedPolic
 /** JSON of the policies, in parts that fit into a request. */
 function parts(policies: readonly KubernetesPolicy[]): readonly (readonly string[])[] {
   const result: string[][] = [];
-  let bytes = partBytesMax;
+  let bytes = policyBytesMax;
   for (const text of policies.map((policy) => JSON.stringify(policy))) {
     bytes += Buffer.byteLength(text) + 1;
-    if (bytes > partBytesMax) {
+    if (bytes > policyBytesMax) {
       result.push([]);
       bytes = Buffer.byteLength(text);
     }

@@ -12,6 +12,7 @@ import {
   namesakeScope,
   plainPolicy,
   policyBytesMax,
+  sizeMistake,
 } from "../../policy/index.ts";
 import type { Store } from "../../store/index.ts";
 import { networkPolicyKey } from "../keys.ts";
@@ -19,6 +20,7 @@ import { applied } from "../own-write.ts";
 import type { RegistryReads } from "../reads.ts";
 import { writeQueue } from "../write-queue.ts";
 import { encodeNetworkPolicy } from "./network-policy-codec.ts";
+import { assertOwnerLimits } from "./owner-limits.ts";
 import {
   finishPolicyChange,
   type PolicyChange,
@@ -28,16 +30,14 @@ import {
 
 /** Network policies. */
 export const networkPoliciesMax = 5000;
-/** Network policy as JSON. */
+/** Network policy as JSON, which is enough for 20,000 address ranges. */
 export const networkPolicyBytesMax = policyBytesMax;
 
 /** @throws POLICY_INVALID */
 export function assertPolicySize(plain: KubernetesPolicy): void {
-  if (Buffer.byteLength(JSON.stringify(plain)) <= networkPolicyBytesMax) return;
-  throw new FabricError(
-    "POLICY_INVALID",
-    `apply policy ${plain.metadata.namespace}/${plain.metadata.name}: it has more than ${networkPolicyBytesMax} bytes; split it into several policies`,
-  );
+  const mistake = sizeMistake(plain);
+  const { namespace, name } = plain.metadata;
+  if (mistake) throw new FabricError("POLICY_INVALID", `apply policy ${namespace}/${name}: it ${mistake}`);
 }
 
 export interface NetworkPolicyWriterOptions {
@@ -49,6 +49,8 @@ export interface NetworkPolicyWriterOptions {
 /** Label changes and deletions to apply in the same change as the policies. */
 export interface AlongWith extends Pick<PolicyChange, "labels"> {
   readonly remove?: readonly KubernetesPolicy[];
+  /** The policies were stored before, so the limits of their owners do not apply. */
+  readonly isRestore?: boolean;
 }
 
 export class NetworkPolicyWriter {
@@ -65,19 +67,16 @@ export class NetworkPolicyWriter {
     return this.#puts.run("network policies", () => this.#put(policies, along));
   }
 
-  async #put(policies: readonly KubernetesPolicy[], { remove = [], labels = {} }: AlongWith): Promise<void> {
+  async #put(policies: readonly KubernetesPolicy[], along: AlongWith): Promise<void> {
+    const { remove = [], labels = {}, isRestore } = along;
     const { store, registry, clock } = this.#options;
-    const writes = policies.map((policy): PolicyWrite => {
-      const plain = plainPolicy(policy);
-      const value = encodeNetworkPolicy(plain);
-      assertPolicySize(plain);
-      return { op: "put", key: keyOf(plain), value };
-    });
-    const known = registry
-      .networkPolicies()
-      .filter(({ origin }) => !origin)
-      .map(keyOf);
-    const all = new Set([...known, ...writes.map(({ key }) => key)]);
+    const plain = policies.map((policy) => plainPolicy(policy));
+    for (const policy of plain) assertPolicySize(policy);
+    const writes = plain.map(
+      (policy): PolicyWrite => ({ op: "put", key: keyOf(policy), value: encodeNetworkPolicy(policy) }),
+    );
+    const known = registry.networkPolicies().filter(({ origin }) => !origin);
+    const all = new Map([...known, ...plain].map((policy) => [keyOf(policy), policy]));
     for (const key of remove.map(keyOf)) {
       all.delete(key);
       writes.push({ op: "delete", key });
@@ -88,6 +87,10 @@ export class NetworkPolicyWriter {
         `apply ${count(policies.length, "policy")}: there would be ${all.size}, the maximum is ${networkPoliciesMax}; remove some, or combine their rules`,
         { details: { limit: "networkPoliciesMax", max: networkPoliciesMax } },
       );
+    const ownerOf = ({ metadata }: KubernetesPolicy) => registry.tenancy.ofNetwork(metadata.namespace);
+    const [before, after] = [Map.groupBy(known, ownerOf), Map.groupBy(all.values(), ownerOf)];
+    for (const owner of new Set(isRestore ? [] : plain.map(ownerOf)))
+      assertOwnerLimits(owner, before.get(owner) ?? [], after.get(owner) ?? []);
     await applied(registry, clock, await writePolicyChange(store, { writes, labels }));
   }
 

@@ -182,6 +182,20 @@ test("nor while the policy is replaced", () =>
     expect(rules()).toBe(before);
   }));
 
+test("nor while the policy gets and loses 20,000 ranges", () =>
+  nothingChanges(async () => {
+    const blocks = Array.from({ length: 20_000 }, (_, i) =>
+      i % 2 === 0 ? `20.${i >> 8}.${i & 255}.0/24` : `"2a00:1450:4001:${i.toString(16)}::/64"`,
+    ).map((cidr) => `\n        - ipBlock:\n            cidr: ${cidr}`);
+    const ranges = (family: number) => h1.run(["nft", `list set inet heddle_policy ranges${family}`]);
+    apply(fromWeb, `from:${blocks.join("")}`);
+    await allApplied(h1);
+    expect([4, 6].map((family) => ranges(family).match(/ \. 0x/g)?.length)).toEqual([10_000, 10_000]);
+    apply(fromWeb);
+    await allApplied(h1);
+    expect(ranges(6)).not.toContain("2a00:");
+  }));
+
 test("a new container is closed, or admitted, from its first packet on", async () => {
   send((await attach(h2, "app=late")).container, "late");
   const web = await attach(h2, "app=web");

@@ -7,7 +7,8 @@ export const policyCodes = {
    */
   POLICY_INVALID: { http: 400, exit: 2 },
   /**
-   * The fabric has the maximum number of network policies (`networkPoliciesMax`).
+   * The fabric has the maximum number of network policies (`networkPoliciesMax`), or the policies of one owner would
+   * exceed `largePoliciesMax`, `tenantRulesMax` or `tenantSelectorsMax`.
    * Fix: Remove some policies, or combine the rules of several.
    */
   POLICY_LIMIT: { http: 429 },

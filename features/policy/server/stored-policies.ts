@@ -5,7 +5,14 @@ import { knownTenant, TenantView } from "../../../base/tenancy/index.ts";
 import { whenGroupsReported } from "../../../control/index.ts";
 import type { PolicyChange } from "../../../daemon/server/index.ts";
 import { ipamKeys, type PoolAuthority } from "../../../ipam/index.ts";
-import { assertNetworksExist, assertNotOfCluster, type KubernetesPolicy } from "../../../policy/index.ts";
+import {
+  assertNetworksExist,
+  assertNotOfCluster,
+  isLargePolicy,
+  type KubernetesPolicy,
+  plainPolicy,
+  policyRulesBytesMax,
+} from "../../../policy/index.ts";
 import {
   loadClusterPolicyWriter,
   NetworkPolicyWriter,
@@ -22,6 +29,7 @@ interface StoredPoliciesOptions {
   readonly writer: Pick<RegistryWrites, "withinQuotas">;
   readonly pools: Pick<PoolAuthority, "networks">;
   readonly clock: Clock;
+  readonly level: { readonly isRaised: boolean };
   /** The Kubernetes clusters whose policies the servers copy. */
   readonly clusters: readonly { readonly name: string }[] | undefined;
 }
@@ -47,13 +55,23 @@ export function storedPolicies(options: StoredPoliciesOptions) {
   };
 }
 
-function allPolicies({ store, registry, pools, clock, clusters }: StoredPoliciesOptions) {
+function allPolicies({ store, registry, pools, clock, level, clusters }: StoredPoliciesOptions) {
   const writer = new NetworkPolicyWriter({ store, registry, clock });
+  /** Refuses a policy that agents of the previous release may get, and could not load. @throws POLICY_INVALID */
+  const assertLoadable = (policy: KubernetesPolicy) => {
+    const plain = plainPolicy(policy);
+    if (level.isRaised || !isLargePolicy(plain)) return;
+    throw new FabricError(
+      "POLICY_INVALID",
+      `apply policy ${plain.metadata.namespace}/${plain.metadata.name}: it has more than ${policyRulesBytesMax} bytes, which the previous release cannot load; split it, or run \`heddle upgrade finish\` first`,
+    );
+  };
   /** @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
-  const changePolicies = async ({ put, remove, labels }: PolicyChange) => {
+  const changePolicies = async ({ put, remove, labels }: PolicyChange, isRestore = false) => {
+    for (const policy of put) assertLoadable(policy);
     assertNetworksExist(put, await pools.networks(), registry.networkPolicies());
     const byKey = [...labels].map(([network, own]) => [ipamKeys.network(network), own] as const);
-    await writer.put(put, { remove, labels: Object.fromEntries(byKey) });
+    await writer.put(put, { remove, labels: Object.fromEntries(byKey), isRestore });
     const owners = new Set(
       [...put, ...remove].map(({ metadata }) => registry.tenancy.ofNetwork(metadata.namespace)),
     );
@@ -70,6 +88,7 @@ function allPolicies({ store, registry, pools, clock, clusters }: StoredPolicies
     applyPolicies: (put: readonly KubernetesPolicy[]) =>
       changePolicies({ put, remove: [], labels: new Map() }),
     changePolicies,
+    assertLoadable,
     /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
     removePolicy: (network: string, name: string) => writer.delete(network, name),
     /** Removes those of the policies, each `NETWORK/NAME`, that exist. @throws POLICY_READ_ONLY */

@@ -9,7 +9,7 @@
  */
 import type { Flow, LabelledContainer } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { type KubernetesPolicy, type Labels, policyBytesMax } from "../../../policy/index.ts";
+import { type KubernetesPolicy, type Labels, policyRulesBytesMax } from "../../../policy/index.ts";
 import {
   type Contact,
   type Contacts,
@@ -259,7 +259,7 @@ function bySize(rules: readonly DirectedRule[]): readonly (readonly DirectedRule
   let bytes = 0;
   for (const rule of rules) {
     const size = JSON.stringify([rule.peers.map(({ written }) => written), rule.ports]).length;
-    if (bytes > 0 && bytes + size > policyBytesMax / 2) {
+    if (bytes > 0 && bytes + size > policyRulesBytesMax / 2) {
       parts.push([]);
       bytes = 0;
     }

@@ -118,6 +118,7 @@ export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, Kuber
     },
     show: ({ metadata: { annotations }, spec }) => ({ annotations, ...spec }),
     async check(spec, after) {
+      policies.assertLoadable(spec);
       assertNetworksExist([spec], await after<Network>("networks"));
     },
     put: (spec) => policies.applyPolicies([spec]),

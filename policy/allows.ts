@@ -5,10 +5,11 @@
  * It does not know the `--policy` of the networks, which a packet must pass as well, nor that an endpoint and its own
  * node always reach each other.
  */
-import { cidrContains, type Ip } from "../base/addr/index.ts";
+import type { Ip } from "../base/addr/index.ts";
+import { BlockIndex } from "./block-index.ts";
 import { domainPatternsOf, matchesDomainName } from "./domain-names.ts";
 import { matchesLabels } from "./label-selector.ts";
-import type { NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
+import type { NetworkPolicy, PolicyProtocol, PolicyRule } from "./network-policy.ts";
 import { hasMembers, labelSetsOf, type PeerCandidate, peerGroup, selectsPeer } from "./peer-group.ts";
 import { type PodPort, scopeOf } from "./pod.ts";
 
@@ -145,22 +146,24 @@ export function selects(policy: NetworkPolicy, endpoint: PeerCandidate): boolean
 
 function ruleAllows(
   network: string,
-  { peers, ports }: PolicyRule,
+  rule: PolicyRule,
   peer: PolicyEnd,
   connection: PolicyConnection,
 ): boolean {
+  const { peers, ports } = rule;
+  const blocks = BlockIndex.of(rule);
   return (
-    (peers.length === 0 || peers.some((each) => isPeer(network, each, peer))) &&
+    (peers.length === 0 ||
+      blocks.has(peer.ip) ||
+      blocks.others.some((each) => isPeer(network, each, peer))) &&
     (ports.length === 0 || ports.some((each) => isPort(each, connection)))
   );
 }
 
-function isPeer(ownNetwork: string, peer: PolicyPeer, end: PolicyEnd): boolean {
-  const { ip, groups, names = [] } = end;
+function isPeer(ownNetwork: string, peer: BlockIndex["others"][number], end: PolicyEnd): boolean {
+  const { groups, names = [] } = end;
   if (peer.kind === "names")
     return peer.patterns.some((pattern) => names.some((name) => matchesDomainName(pattern, name)));
-  if (peer.kind === "block")
-    return cidrContains(peer.cidr, ip) && !peer.except.some((block) => cidrContains(block, ip));
   if (groups && hasMembers(peer)) return groups.has(peerGroup(ownNetwork, peer).id);
   return selectsPeer(ownNetwork, peer, end);
 }

@@ -60,12 +60,14 @@ export function patternsOfRule({ peers }: PolicyRule): readonly string[] {
 }
 
 /** Whether the policy has a rule by name, or limits queries. */
-export function usesDomainNames({ egress, limitsQueries }: NetworkPolicy): boolean {
-  if (!egress) return false;
-  return limitsQueries ?? egress.some(({ peers }) => peers.some(({ kind }) => kind === "names"));
+export function usesDomainNames(policy: NetworkPolicy): boolean {
+  return policy.egress !== undefined && (policy.limitsQueries ?? domainPatternsOf(policy).length > 0);
 }
 
+/** Each DNS query asks for them, and a rule can have 20,000 other peers. */
+const knownPatterns = new WeakMap<NetworkPolicy, readonly string[]>();
+
 /** Returns the patterns of all its egress rules. */
-export function domainPatternsOf({ egress = [] }: NetworkPolicy): readonly string[] {
-  return egress.flatMap(patternsOfRule);
+export function domainPatternsOf(policy: NetworkPolicy): readonly string[] {
+  return knownPatterns.getOrInsertComputed(policy, ({ egress = [] }) => egress.flatMap(patternsOfRule));
 }

@@ -16,7 +16,7 @@ import {
   modeAnnotation,
 } from "./annotations.ts";
 import { domainPatternMistake } from "./domain-names.ts";
-import { blockOf, withoutNulls } from "./written-values.ts";
+import { blockOf, readBlock, withoutNulls } from "./written-values.ts";
 
 const text = z.string({
   error: ({ input }) =>
@@ -44,7 +44,7 @@ const selector = z.strictObject({
   matchExpressions: z.array(requirement).optional(),
 });
 
-const cidr = z.string().refine((value) => blockOf(value) !== undefined, {
+const cidr = z.string().refine((value) => readBlock(value) !== undefined, {
   message: "expected an address block, as in 10.1.0.0/16",
 });
 

@@ -43,9 +43,14 @@ export function whyValueIsNeeded(path: readonly (string | number)[]): string | u
 
 /** The block of an address with its prefix length, whose other bits count for nothing, as in Kubernetes. */
 export function blockOf(value: string): Cidr | undefined {
+  const parsed = readBlock(value);
+  return parsed && cidrFromIp(parsed.ip, parsed.prefix);
+}
+
+/** Cheaper than `blockOf`, for a check of thousands. */
+export function readBlock(value: string): ReturnType<typeof parseIpWithPrefix> | undefined {
   try {
-    const { ip, prefix } = parseIpWithPrefix(value);
-    return cidrFromIp(ip, prefix);
+    return parseIpWithPrefix(value);
   } catch (error) {
     if (isFabricError(error)) return undefined;
     throw error;

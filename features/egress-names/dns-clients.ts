@@ -1,7 +1,9 @@
 /**
  * The containers of this node as clients of DNS. A container sends its queries from one address and connects from any, so
- * a client has the endpoints of all its networks. The index is rebuilt at the first query after a change.
+ * a client has the endpoints of all its networks. The index is rebuilt at the first query after a change, and searches
+ * the policies only for the endpoints that have changed.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../base/addr/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import {
@@ -37,7 +39,11 @@ export class DnsClients {
     | { readonly of: readonly NetworkPolicy[]; readonly found: readonly NetworkPolicy[] }
     | undefined;
   #index:
-    | { readonly of: readonly PolicyEndpoint[]; readonly clients: ReadonlyMap<Ip, DnsClient> }
+    | {
+        readonly of: readonly PolicyEndpoint[];
+        readonly policies: readonly NetworkPolicy[];
+        readonly clients: ReadonlyMap<Ip, DnsClient>;
+      }
     | undefined;
 
   constructor(policies: Pick<NodePolicies, "all" | "endpoints">, names: Pick<ContainerNames, "at">) {
@@ -70,6 +76,7 @@ export class DnsClients {
     if (this.#index?.of === endpoints) return this.#index.clients;
     const byId = new Map<string, { name: string; addresses: Ip[]; endpoints: ClientEndpoint[] }>();
     const clients = new Map<Ip, DnsClient>();
+    const before = this.#index?.policies === this.policies ? this.#index.clients : undefined;
     for (const endpoint of endpoints) {
       const [first] = endpoint.ips;
       if (!first) continue;
@@ -77,22 +84,21 @@ export class DnsClients {
       const client = byId.get(id) ?? { name, addresses: [], endpoints: [] };
       byId.set(id, client);
       client.addresses.push(...endpoint.ips);
-      client.endpoints.push(this.#withPolicies(endpoint));
+      const known = before?.get(first)?.endpoints.find((each) => isDeepStrictEqual(each.endpoint, endpoint));
+      client.endpoints.push(known ? { ...known, endpoint } : this.#withPolicies(endpoint));
       for (const ip of endpoint.ips) clients.set(ip, client);
     }
-    this.#index = { of: endpoints, clients };
+    this.#index = { of: endpoints, policies: this.policies, clients };
     return clients;
   }
 
   #withPolicies(endpoint: PolicyEndpoint): ClientEndpoint {
-    const undecided = this.policies.filter((policy) =>
+    const isUndecided = (policy: NetworkPolicy) =>
       isOfCluster(policy)
         ? endpoint.pod === "unknown"
-        : !endpoint.labels && policy.network === endpoint.network && policy.endpoints.length > 0,
-    );
-    const policies = this.policies.filter(
-      (policy) => !undecided.includes(policy) && selects(policy, endpoint),
-    );
+        : !endpoint.labels && policy.network === endpoint.network && policy.endpoints.length > 0;
+    const undecided = this.policies.filter(isUndecided);
+    const policies = this.policies.filter((policy) => !isUndecided(policy) && selects(policy, endpoint));
     return { endpoint, policies, patterns: policies.flatMap(domainPatternsOf), undecided };
   }
 }

@@ -1,4 +1,7 @@
-import { afterAll, beforeAll } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { policyBytesMax } from "../../policy/index.ts";
+import { networkPoliciesPrefix } from "../../registry/index.ts";
+import { writePolicyChange } from "../../registry/policy/policy-change.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { storeContract } from "./store.ts";
 
@@ -29,3 +32,14 @@ storeContract(
   },
   { boundsTotal: false },
 );
+
+test("policies of the maximum size fit into etcd's default request, alone and staged", async () => {
+  const store = await cluster.open("large-policies/");
+  onTestFinished(() => store.close());
+  const value = Buffer.alloc(policyBytesMax, "1");
+  const put = (name: string) => ({ op: "put", key: `${networkPoliciesPrefix}shop/${name}`, value }) as const;
+  await writePolicyChange(store, { writes: [put("a")] });
+  await writePolicyChange(store, { writes: ["a", "b", "c"].map(put) });
+  const { items } = await store.range(networkPoliciesPrefix);
+  expect(items.map((item) => item.value.length)).toEqual(Array(3).fill(policyBytesMax));
+});

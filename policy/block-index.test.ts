@@ -11,7 +11,7 @@ test("an exception holds only for its own block", () => {
   expect(ips.map((ip) => index.has(parseIp(ip)))).toEqual([true, false, true, false]);
 });
 
-test("has() agrees with a search of all blocks", () => {
+test("has() agrees with a search of all blocks", async () => {
   const ip = fc
     .tuple(fc.constantFrom("10.0.0.", "fd00::"), fc.nat(99))
     .map((parts) => parseIp(parts.join("")));
@@ -23,7 +23,7 @@ test("has() agrees with a search of all blocks", () => {
     cidr,
     except: fc.array(cidr, { maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(block), ip, (peers, sought) => {
       const contains = (each: (typeof peers)[number]["cidr"]) => cidrContains(each, sought);
       const isInside = peers.some((each) => contains(each.cidr) && !each.except.some(contains));

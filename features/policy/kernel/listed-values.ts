@@ -48,6 +48,7 @@ const deciding = new WeakMap<readonly Block[], readonly ReturnType<typeof decidi
 
 /** Returns matches of which the first decides: the longest prefixes come first. */
 export function rangeMatches(blocks: readonly Block[], side: string, lookUp: LookUp): readonly RangeMatch[] {
+  if (blocks.length === 0) return [];
   const known = deciding.getOrInsertComputed(blocks, () =>
     families.map(({ family }) => decidingRanges(blocks.filter(({ cidr }) => cidrFamily(cidr) === family))),
   );

@@ -21,7 +21,10 @@ export async function findRefused(
     const failure = await failureOf(policies);
     const [first, second] = policies;
     if (!failure || !first) return;
-    if (!second) return void refused.set(first.policy, policyFailure(first, failure));
+    if (!second) {
+      refused.set(first.policy, policyFailure(first, failure));
+      return;
+    }
     await search(policies.slice(0, policies.length >> 1));
     await search(policies.slice(policies.length >> 1));
   };

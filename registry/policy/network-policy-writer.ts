@@ -88,7 +88,8 @@ export class NetworkPolicyWriter {
         { details: { limit: "networkPoliciesMax", max: networkPoliciesMax } },
       );
     const ownerOf = ({ metadata }: KubernetesPolicy) => registry.tenancy.ofNetwork(metadata.namespace);
-    const [before, after] = [Map.groupBy(known, ownerOf), Map.groupBy(all.values(), ownerOf)];
+    const before = Map.groupBy(known, ownerOf);
+    const after = Map.groupBy(all.values(), ownerOf);
     for (const owner of new Set(isRestore ? [] : plain.map(ownerOf)))
       assertOwnerLimits(owner, before.get(owner) ?? [], after.get(owner) ?? []);
     await applied(registry, clock, await writePolicyChange(store, { writes, labels }));

@@ -50,7 +50,8 @@ export function assertOwnerLimits(
   after: readonly KubernetesPolicy[],
 ): void {
   for (const { limit, noun, of } of tenant === undefined ? ofEveryOwner : ofTenants) {
-    const [sum, max] = [of(after), ownerPolicyLimits[limit]];
+    const sum = of(after);
+    const max = ownerPolicyLimits[limit];
     if (sum <= max || sum <= of(before)) continue;
     const owner = tenant === undefined ? "the operator" : `tenant ${tenant}`;
     throw new FabricError(

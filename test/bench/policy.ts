@@ -83,7 +83,8 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
 async function growthRows(kernel: Kernel): Promise<readonly BenchRow[]> {
   // The first round warms the code up.
   await changeCosts(kernel, 50);
-  const [few, many] = [await changeCosts(kernel, 50), await changeCosts(kernel, 500)];
+  const few = await changeCosts(kernel, 50);
+  const many = await changeCosts(kernel, 500);
   return (["start", "peer", "edit"] as const).map((kind) =>
     benchRow({ metric: `${kind}_among_500_cpu_ms`, heddle: [many[kind]], peers: { among_50: [few[kind]] } }),
   );

@@ -25,10 +25,11 @@ import {
   open,
   type PolicyRefusal,
   type SegmentTable,
+  type Selection,
 } from "./filter-table.ts";
 import type { PolicyChain } from "./policy-chain.ts";
 import { policyFailure } from "./refused-policies.ts";
-import { type Selection, Selections } from "./selections.ts";
+import { Selections } from "./selections.ts";
 
 export interface DesignFacts extends Pick<LoadingFacts, "loaded" | "isWhole" | "arriving"> {
   /** The policies that the kernel does not accept. */

@@ -21,9 +21,9 @@ import {
   openChain,
   resolverChain,
 } from "./endpoint-chain.ts";
-import type { FilterInput, PolicyEndpoint } from "./filter-input.ts";
+import type { FilterInput, PolicyEndpoint, PolicyNetwork } from "./filter-input.ts";
 import type { Direction } from "./filter-table.ts";
-import { type PolicyChain, type PolicyNetwork, policyChain } from "./policy-chain.ts";
+import { type PolicyChain, policyChain } from "./policy-chain.ts";
 import type { Selections } from "./selections.ts";
 
 /** Without a chain for a direction, the endpoint is open, or closed by its network's guard. */

@@ -1,8 +1,8 @@
 /** A chain of the filter with all that it needs. Chains share their needs, so each piece is in the kernel once. */
 import { hash } from "node:crypto";
 import { type Chain, regularChain } from "../../../overlay/index.ts";
+import type { Selection } from "./filter-table.ts";
 import { filterLimits } from "./limits.ts";
-import type { Selection } from "./selections.ts";
 
 export type Piece = FilterChain | Selection;
 

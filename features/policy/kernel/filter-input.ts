@@ -1,7 +1,14 @@
 /** The facts from which a node's packet filter is computed. */
-import type { Ip } from "../../../base/addr/index.ts";
-import type { FurtherLabels, Labels, NetworkPolicy, Pod } from "../../../policy/index.ts";
-import type { PolicyNetwork } from "./policy-chain.ts";
+import type { Cidr, Ip } from "../../../base/addr/index.ts";
+import type { FurtherLabels, LabelledNetwork, Labels, NetworkPolicy, Pod } from "../../../policy/index.ts";
+
+export interface PolicyNetwork extends LabelledNetwork {
+  readonly pools: readonly Cidr[];
+  /** Its containers are ports of a bridge. */
+  readonly hasSegment?: boolean;
+  /** Undefined for a network of the operator. */
+  readonly tenant?: string | undefined;
+}
 
 /** An endpoint of this node. */
 export interface PolicyEndpoint extends FurtherLabels {

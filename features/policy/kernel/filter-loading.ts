@@ -13,10 +13,9 @@ import type { FabricError } from "../../../base/errors/index.ts";
 import { closedChain, type EndpointChain, openChain } from "./endpoint-chain.ts";
 import { chainsOf, type Verdict, type Verdicts } from "./endpoint-verdicts.ts";
 import { type Piece, withNeeds } from "./filter-chain.ts";
-import { type Direction, directions, type FilterTable } from "./filter-table.ts";
+import { type Direction, directions, type FilterTable, type Selection } from "./filter-table.ts";
 import { filterLimits, ruleWeight } from "./limits.ts";
 import type { PolicyChain } from "./policy-chain.ts";
-import type { Selection } from "./selections.ts";
 
 /** What the kernel has. */
 export interface Loaded {

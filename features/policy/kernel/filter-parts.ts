@@ -20,9 +20,8 @@ import {
 import { declared } from "../declared.ts";
 import { auditRecording } from "./audit-recording.ts";
 import { EndpointSets } from "./endpoint-sets.ts";
-import { type Direction, directions, type FilterTable } from "./filter-table.ts";
+import { type Direction, directions, type FilterTable, type Selected } from "./filter-table.ts";
 import { segmentParts, segmentRules } from "./segment-parts.ts";
-import type { Selected } from "./selections.ts";
 
 /** The side of the endpoint that a direction decides about, its link, and the priority of its base chain. */
 const sides = { egress: ["saddr", "iifname", 0], ingress: ["daddr", "oifname", 1] } as const;

@@ -17,10 +17,24 @@
  */
 import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import type { Chain } from "../../../overlay/index.ts";
-import type { Selection } from "./selections.ts";
+import type { NamedPort, PeerGroup } from "../../../policy/index.ts";
 
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["egress", "ingress"];
+
+/** Its kind names the sets that have its members. */
+export type Selected =
+  /** The members of a peer group while it selects these networks (`chosenNetworks`). */
+  | { readonly kind: "peers"; readonly group: PeerGroup; readonly networks: string }
+  /** The pods' ports with this name. An ingress rule needs only those of this node. */
+  | { readonly kind: "ports"; readonly port: NamedPort; readonly direction: Direction }
+  /** The addresses that the source has learned for these names, which are sorted. */
+  | { readonly kind: "names"; readonly patterns: readonly string[] }
+  /** The first addresses or ports of ranges that have one size. */
+  | { readonly kind: "ranges" | "numbers"; readonly values: readonly string[] };
+
+/** Its members have its number in the sets. `id` is the same for the same meaning in every process. */
+export type Selection = Selected & { readonly id: string; readonly number: number };
 
 export interface DirectionTable {
   /** Endpoint of this node → its chain; `open` for one that no policy selects. */

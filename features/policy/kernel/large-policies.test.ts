@@ -199,7 +199,8 @@ describe("in the kernel", () => {
   }, 60_000);
 
   test("20,000 ranges come and go in slices, with the previous or the new rules after each", async () => {
-    const [before, after] = [[fromWeb("a")], [huge]];
+    const before = [fromWeb("a")];
+    const after = [huge];
     await start(before);
     const states = [expected(before), expected(after)];
     const nftApply = kernel.nftApply.bind(kernel);
@@ -224,7 +225,8 @@ describe("in the kernel", () => {
     await start([], without("b2"));
     const among = (texts: readonly string[], target: string) =>
       texts.filter((text) => text.includes(` ${target}`));
-    const [open, restricted] = [among(expected([]), "a"), among(expected([fromWeb("b")]), "b")];
+    const open = among(expected([]), "a");
+    const restricted = among(expected([fromWeb("b")]), "b");
     set([huge, fromWeb("b")]);
     await filter.admit(ipsOf("b2"));
     const probed = rig.probe();

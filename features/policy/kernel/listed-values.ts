@@ -20,7 +20,7 @@ import {
 import { families } from "../../../overlay/index.ts";
 import { allPorts, type PortRange } from "../../../policy/index.ts";
 import { type Clause, inSlices } from "./filter-chain.ts";
-import type { Selected } from "./selections.ts";
+import type { Selected } from "./filter-table.ts";
 
 /** Without a family, it can match packets of both. */
 export interface Match extends Clause {

@@ -6,12 +6,11 @@
  * address and port, so a chain does not depend on the pods that use it.
  */
 import { hash } from "node:crypto";
-import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
+import { cidrFamily } from "../../../base/addr/index.ts";
 import { families, quoted } from "../../../overlay/index.ts";
 import {
   hasMembers,
   isSelectorPeer,
-  type LabelledNetwork,
   type NetworkPolicy,
   type PeerGroup,
   type PolicyRule,
@@ -20,7 +19,8 @@ import {
   selectsNetwork,
 } from "../../../policy/index.ts";
 import { type Clause, type FilterChain, hashedChain, inSlices, jumpTo } from "./filter-chain.ts";
-import type { Direction } from "./filter-table.ts";
+import type { PolicyNetwork } from "./filter-input.ts";
+import type { Direction, Selected, Selection } from "./filter-table.ts";
 import { ruleWeight } from "./limits.ts";
 import {
   type Block,
@@ -31,15 +31,7 @@ import {
   rangeMatches,
   separateRulesMax,
 } from "./listed-values.ts";
-import { chosenNetworks, type Selected, type Selection } from "./selections.ts";
-
-export interface PolicyNetwork extends LabelledNetwork {
-  readonly pools: readonly Cidr[];
-  /** Its containers are ports of a bridge. */
-  readonly hasSegment?: boolean;
-  /** Undefined for a network of the operator. */
-  readonly tenant?: string | undefined;
-}
+import { chosenNetworks } from "./selections.ts";
 
 export interface PolicyChain {
   readonly policy: NetworkPolicy;

@@ -7,26 +7,11 @@ import {
   GroupIndex,
   isGroupNetwork,
   type LabelledNetwork,
-  type NamedPort,
   type PeerGroup,
   portGroupId,
 } from "../../../policy/index.ts";
 import type { FilterInput, PolicyEndpoint, PortMember } from "./filter-input.ts";
-import type { Direction } from "./filter-table.ts";
-
-/** Its kind names the sets that have its members. */
-export type Selected =
-  /** The members of a peer group while it selects these networks (`chosenNetworks`). */
-  | { readonly kind: "peers"; readonly group: PeerGroup; readonly networks: string }
-  /** The pods' ports with this name. An ingress rule needs only those of this node. */
-  | { readonly kind: "ports"; readonly port: NamedPort; readonly direction: Direction }
-  /** The addresses that the source has learned for these names, which are sorted. */
-  | { readonly kind: "names"; readonly patterns: readonly string[] }
-  /** The first addresses or ports of ranges that have one size. */
-  | { readonly kind: "ranges" | "numbers"; readonly values: readonly string[] };
-
-/** Its members have its number in the sets. `id` is the same for the same meaning in every process. */
-export type Selection = Selected & { readonly id: string; readonly number: number };
+import type { Selected, Selection } from "./filter-table.ts";
 
 interface KnownMembers {
   readonly own: readonly string[];

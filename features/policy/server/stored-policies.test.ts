@@ -28,7 +28,8 @@ async function open(isRaised: boolean) {
 }
 
 test("a policy with 20,000 ranges is stored only after the upgrade is finished", async () => {
-  const [unfinished, finished] = [await open(false), await open(true)];
+  const unfinished = await open(false);
+  const finished = await open(true);
   const large = policy("large", 20_000);
   await finished.applyPolicies([large]);
   expect((await finished.policies()).map(({ spec }) => spec.ingress?.[0]?.from?.length)).toEqual([20_000]);

@@ -16,7 +16,7 @@ import {
   modeAnnotation,
 } from "./annotations.ts";
 import { domainPatternMistake } from "./domain-names.ts";
-import { blockOf, withoutNulls } from "./written-values.ts";
+import { blockOf, readBlock, withoutNulls } from "./written-values.ts";
 
 const text = z.string({
   error: ({ input }) =>
@@ -44,13 +44,14 @@ const selector = z.strictObject({
   matchExpressions: z.array(requirement).optional(),
 });
 
-const cidr = z.string().refine((value) => blockOf(value) !== undefined, {
+const cidr = z.string().refine((value) => readBlock(value) !== undefined, {
   message: "expected an address block, as in 10.1.0.0/16",
 });
 
 const ipBlock = z
   .strictObject({ cidr, except: z.array(cidr).optional() })
   .superRefine(({ cidr: whole, except = [] }, context) => {
+    if (except.length === 0) return;
     const outer = blockOf(whole);
     const stray = except.findIndex((each) => {
       const inner = blockOf(each);
@@ -149,8 +150,6 @@ const objectName = z
 
 export const policyApiVersion = "networking.k8s.io/v1";
 export const policyKind = "NetworkPolicy";
-/** Maximum size of a stored policy. */
-export const policyBytesMax = 64 * 1024;
 
 /** `CLUSTER:NAMESPACE`, each a DNS label. */
 const scopeCharsMax = 127;

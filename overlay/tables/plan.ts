@@ -70,6 +70,12 @@ export function planReplacement(current: readonly TableName[], desired: readonly
   return [...deletions, ...(planChange([], desired)?.flat() ?? [])];
 }
 
+/** Returns one transaction that creates a table without its base chains, and deletes it. */
+export function planTrial(table: Table): Transaction {
+  const parts = table.parts.filter((part) => !isBase(part));
+  return [...planReplacement([], [{ ...table, parts }]), ofTable("delete", table)];
+}
+
 /** Returns the transaction that loads the parts of a table's `recording` which `loaded` lacks. */
 export function planRecording(table: Table, loaded: readonly Part[] = []): Transaction {
   const known = new Set(loaded.map(keyOf));
@@ -87,11 +93,14 @@ function removalSteps(table: Table): Steps {
 
 function changeSteps(found: FoundTable | undefined, table: Table): Steps | undefined {
   const isTakeOver = found?.known === "names";
-  const left = new Map(found?.parts.map((part) => [keyOf(part), part]));
+  const unmatched = new Set(found?.parts);
+  // A part that is the same object as before is not read.
+  const others = table.parts.filter((part) => isTakeOver || !unmatched.delete(part));
+  const left = new Map(unmatched.values().map((part) => [keyOf(part), part]));
   const added: Part[] = [];
   const rewritten: Chain[] = [];
   const keptSets: (readonly [before: NamedSet, after: NamedSet])[] = [];
-  for (const part of table.parts) {
+  for (const part of others) {
     const before = left.get(keyOf(part));
     left.delete(keyOf(part));
     if (!before) added.push(part);

@@ -34,7 +34,7 @@ import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-poli
 import { publicAddressHoldMs } from "./public-addresses/holds.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-rules.ts";
-import { regexStepsMax } from "./regex/pattern-steps.ts";
+import { regexStepsMax, regexWorkMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
 import { pulseLimits } from "./servers/pulse-limits.ts";
 import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
@@ -97,6 +97,7 @@ export const registryLimits = {
   queryBytesMax,
   queryNameBytesMax,
   regexStepsMax,
+  regexWorkMax,
   segmentsPerNodeMax,
   segmentBytesMax,
   eventsMax,

@@ -10,7 +10,7 @@
  * Cost: none for a token that may read every service; otherwise the response is parsed and written once more.
  */
 import { nameInTenant } from "../../base/tenancy/index.ts";
-import type { Rights } from "../../registry/index.ts";
+import { Rights } from "../../registry/index.ts";
 import type { ApiResponse } from "../http/request.ts";
 import { type Call, json } from "../http/route.ts";
 
@@ -46,19 +46,23 @@ export function deniesServices({ rules }: Rights): boolean {
   return rules.some(({ resource, access }) => resource === "service" && access === "deny");
 }
 
+const knownDenials = new WeakMap<Rights, Rights>();
+
+/** Returns rights that deny only the services that a rule of the token denies by name or prefix. */
+function denialsOf(rights: Rights): Rights {
+  return knownDenials.getOrInsertComputed(rights, () => {
+    const rules = rights.rules.filter(
+      ({ resource, name, access }) => resource === "service" && access === "deny" && name !== "",
+    );
+    return new Rights({ accessor: "", defaultAccess: "write", rules });
+  });
+}
+
 /** Returns the text with `(hidden)` in place of each service that the token may not read. */
 export function withoutHiddenServices(text: string, rights: Rights): string {
   const isDenied = (name: string) => rights.access("service", name) === "deny";
-  const denials = rights.rules.filter(
-    ({ resource, name, access }) => resource === "service" && access === "deny" && name !== "",
-  );
-  const isDeniedByName = (word: string) =>
-    isDenied(word) &&
-    denials.some(({ match, name }) =>
-      match === "exact"
-        ? word.toLowerCase() === name.toLowerCase()
-        : word.toLowerCase().startsWith(name.toLowerCase()),
-    );
+  const denials = denialsOf(rights);
+  const isDeniedByName = (word: string) => isDenied(word) && denials.access("service", word) === "deny";
   return text.replace(words, (found, quoted?: string, named?: string) => {
     const name = quoted ?? (named !== undefined && !prose.test(named) ? named : undefined);
     if (name !== undefined) return isDenied(name) ? hiddenName : found;

@@ -5,12 +5,14 @@
  * several policies have a rule for the same name or prefix, `deny` precedes `write` and `write` precedes `read`.
  * Managing tokens always requires an explicit rule. No rule gives confined rights the names of another tenant.
  *
- * Cost: one look-up, plus one per distinct prefix length among the rules of the resource.
+ * Cost: one look-up and one binary search, whatever the number of rules.
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { lowerBound } from "../../base/search/index.ts";
 import type { TenantNames } from "../../base/tenancy/index.ts";
 import type { Compare } from "../../store/index.ts";
+import { LongestPrefix } from "./longest-prefix.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
 import { narrowedAdvice, ownerOf, tenantAdvice, tenantRules } from "./tenant-rules.ts";
@@ -18,8 +20,10 @@ import { narrowedAdvice, ownerOf, tenantAdvice, tenantRules } from "./tenant-rul
 interface Compiled {
   readonly exact: Map<string, Access>;
   readonly prefixes: Map<string, Access>;
-  /** Lengths of the prefixes, longest first. */
-  lengths: readonly number[];
+  /** Built at its first use. */
+  longest?: LongestPrefix;
+  /** By required access: the sorted names and prefixes whose rule grants less. Built at their first use. */
+  readonly lacking: Map<Access, readonly string[]>;
 }
 
 /** The rights of a tenant's token that has less than the tenant. */
@@ -84,10 +88,6 @@ export class Rights {
       const previous = table.get(compared);
       table.set(compared, previous === undefined ? access : stronger(previous, access));
     }
-    for (const compiled of this.#compiled.values())
-      compiled.lengths = [...new Set([...compiled.prefixes.keys()].map(({ length }) => length))].sort(
-        (a, b) => b - a,
-      );
   }
 
   /** The tenant whose token this is. */
@@ -222,23 +222,24 @@ export class Rights {
     const compiled = this.#compiled.get("key");
     if (!compiled) return contains(this.spec.defaultAccess, required);
     if (!contains(this.#ofPrefix(compiled, prefix), required)) return false;
-    const below = [...compiled.exact, ...compiled.prefixes].filter(([name]) => name.startsWith(prefix));
-    return below.every(([, access]) => contains(access, required));
+    const lacking = compiled.lacking.getOrInsertComputed(required, () =>
+      [...compiled.exact, ...compiled.prefixes]
+        .flatMap(([name, access]) => (contains(access, required) ? [] : name))
+        .sort(),
+    );
+    return !lacking[lowerBound(lacking, prefix)]?.startsWith(prefix);
   }
 
-  #ofPrefix({ prefixes, lengths }: Compiled, name: string): Access {
-    for (const length of lengths) {
-      if (length > name.length) continue;
-      const found = prefixes.get(name.slice(0, length));
-      if (found !== undefined) return found;
-    }
-    return this.spec.defaultAccess;
+  #ofPrefix(compiled: Compiled, name: string): Access {
+    compiled.longest ??= new LongestPrefix(compiled.prefixes.keys());
+    const prefix = compiled.longest.of(name);
+    return prefix === undefined ? this.spec.defaultAccess : (compiled.prefixes.get(prefix) as Access);
   }
 
   #of(resource: Resource): Compiled {
     const cached = this.#compiled.get(resource);
     if (cached) return cached;
-    const made: Compiled = { exact: new Map(), prefixes: new Map(), lengths: [] };
+    const made: Compiled = { exact: new Map(), prefixes: new Map(), lacking: new Map() };
     this.#compiled.set(resource, made);
     return made;
   }

@@ -28,6 +28,7 @@ export function placeQuery(
   // One template answers for many services.
   const name = JSON.stringify([query.id, query.service, query.tags, query.connect]);
   if (here.instances.length > 0 && !datacenters?.failback.isFailedOver(name)) return here;
+  const read = rememberingReads();
   const others = targetsOf(query, datacenters?.linked() ?? []).flatMap((target) => {
     const { peer, datacenter, service = query.service, tags = query.tags } = target;
     const link = datacenters?.find(peer || datacenter);
@@ -36,7 +37,7 @@ export function placeQuery(
     if (!link && !isLocal && peer === "") return [];
     const catalog = isLocal ? registry : link?.catalog;
     const there = { ...query, service, tags, near: isLocal ? query.near : "" };
-    const instances = catalog ? selectInstances(catalog, there) : [];
+    const instances = catalog ? selectInstances(read(catalog), there) : [];
     return { id: JSON.stringify(target), link, query: there, instances, staleSinceMs: link?.staleSinceMs };
   });
   const places = [here, ...others.map((place, index) => ({ ...place, failovers: index + 1 }))];
@@ -44,6 +45,19 @@ export function placeQuery(
     ? datacenters.failback.choose(name, places)
     : places.find(({ instances }) => instances.length > 0);
   return chosen ?? { ...here, failovers: others.length };
+}
+
+type Catalog = Pick<RegistryReads, "service" | "connect">;
+
+/** Many targets may name the same service with other tags, and listing its instances costs more than selecting among them. */
+function rememberingReads(): (catalog: Catalog) => Catalog {
+  const known = new Map<Catalog, Map<string, readonly ServiceInstance[]>>();
+  return (catalog) => {
+    const lists = known.getOrInsert(catalog, new Map());
+    const once = (kind: keyof Catalog) => (name: string) =>
+      lists.getOrInsertComputed(`${kind} ${name.toLowerCase()}`, () => catalog[kind](name));
+    return { service: once("service"), connect: once("connect") };
+  };
 }
 
 function targetsOf(query: QueryEntry, linked: readonly LinkedDatacenter[]): readonly QueryTarget[] {

@@ -2,8 +2,9 @@
  * Executes a prepared query. Selects the usable instances of its service with the required tags and metadata, and
  * sorts them by proximity or randomly.
  */
+import { tagFilter } from "../catalog/tag-filter.ts";
 import { nearestFirst, type QueryOrigin, sourceNode } from "../coordinate/proximity.ts";
-import type { QueryEntry, ServiceInstance } from "../model.ts";
+import type { CheckEntry, QueryEntry, ServiceInstance } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import type { Topic } from "../wait/topic.ts";
 
@@ -21,19 +22,22 @@ export function selectInstances(
   query: QueryEntry,
 ): ServiceInstance[] {
   const { service, connect } = query;
-  const without = query.tags.filter(isNot);
-  const within = query.tags.filter((tag) => !isNot(tag));
-  return (connect ? registry.connect(service) : registry.service(service)).filter((instance) => {
-    const tags = instance.service.tags.map((tag) => tag.toLowerCase());
-    const counted = instance.checks.filter(({ id }) => !query.ignoreCheckIds.includes(id));
-    return (
-      counted.every(({ status }) => status === "passing" || (!query.onlyPassing && status === "warning")) &&
-      within.every((tag) => tags.includes(tag.toLowerCase())) &&
-      !without.some((tag) => tags.includes(tag.slice(1).toLowerCase())) &&
-      holds(instance.node.meta, query.nodeMeta) &&
-      holds(instance.service.meta, query.serviceMeta)
-    );
-  });
+  const hasTags = tagFilter(
+    query.tags.filter((tag) => !isNot(tag)),
+    query.tags.filter(isNot).map((tag) => tag.slice(1)),
+  );
+  const ignored = new Set(query.ignoreCheckIds);
+  const nodeMeta = Object.entries(query.nodeMeta);
+  const serviceMeta = Object.entries(query.serviceMeta);
+  const isUsable = ({ id, status }: CheckEntry) =>
+    status === "passing" || (!query.onlyPassing && status === "warning") || ignored.has(id);
+  return (connect ? registry.connect(service) : registry.service(service)).filter(
+    (instance) =>
+      instance.checks.every(isUsable) &&
+      hasTags(instance.service) &&
+      holds(instance.node.meta, nodeMeta) &&
+      holds(instance.service.meta, serviceMeta),
+  );
 }
 
 /** `near` overrides the query's own value. */
@@ -51,8 +55,8 @@ function isNot(tag: string): boolean {
   return tag.startsWith("!");
 }
 
-function holds(meta: Readonly<Record<string, string>>, required: Readonly<Record<string, string>>): boolean {
-  return Object.entries(required).every(([key, value]) => Object.hasOwn(meta, key) && meta[key] === value);
+function holds(meta: Readonly<Record<string, string>>, required: readonly [string, string][]): boolean {
+  return required.every(([key, value]) => Object.hasOwn(meta, key) && meta[key] === value);
 }
 
 /** Fisher–Yates shuffle. */

@@ -5,6 +5,11 @@
 
 /** Steps of a regular expression in a filter or template. */
 export const regexStepsMax = 1000;
+/** Steps of a regular expression times the characters of one text. Up to 32 steps, a text may have any length. */
+export const regexWorkMax = 2 ** 21;
+export const regexStepsAlwaysAllowed = 32;
+/** Work on many texts after which other requests are served. */
+export const regexSliceWork = 2 ** 16;
 
 /** A quoted text, an escape, a class, the start of a group, a counted repetition, or any other character. */
 const token =

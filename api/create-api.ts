@@ -214,10 +214,8 @@ function contextOf(
 ): ReadContext {
   return {
     registry,
-    reads: (call) => {
-      const rights = call.rights();
-      return rights.isUnfiltered ? registry : new GuardedReads(registry, rights);
-    },
+    reads: (call, viewer = call.rights()) =>
+      viewer.isUnfiltered ? registry : new GuardedReads(registry, viewer),
     writes: (call) => {
       const rights = call.rights();
       return rights.isUnfiltered ? writer : guardedWrites(writer, registry, rights);

@@ -13,11 +13,11 @@ import type {
   NodeEntry,
   QueryEntry,
   RegistryReads,
-  Rights,
   ServiceEntry,
   ServiceInstance,
   SessionEntry,
 } from "../../registry/index.ts";
+import type { Viewer } from "./sight.ts";
 
 /** The registry's revision and waiting for it, without access to its content. */
 export type RegistryProgress = Pick<
@@ -70,10 +70,10 @@ export interface ContentReads
 
 export class GuardedReads implements ContentReads {
   readonly #registry: RegistryReads;
-  readonly #rights: Rights;
+  readonly #rights: Viewer;
   #hasFiltered = false;
 
-  constructor(registry: RegistryReads, rights: Rights) {
+  constructor(registry: RegistryReads, rights: Viewer) {
     this.#registry = registry;
     this.#rights = rights;
   }
@@ -293,14 +293,14 @@ export class GuardedReads implements ContentReads {
 }
 
 /** Reading a check of a service requires the right to read both the node and the service. */
-export function seesCheck(rights: Rights, check: Pick<CheckEntry, "node" | "serviceName">): boolean {
+export function seesCheck(rights: Viewer, check: Pick<CheckEntry, "node" | "serviceName">): boolean {
   return (
     rights.allows("node", check.node, "read") &&
     (check.serviceName === "" || rights.allows("service", check.serviceName, "read"))
   );
 }
 
-export function seesChange(rights: Rights, subject: ChangeSubject): boolean {
+export function seesChange(rights: Viewer, subject: ChangeSubject): boolean {
   switch (subject.kind) {
     case "kv":
       return rights.allows("key", subject.entry.key, "read");

@@ -8,14 +8,17 @@
  *
  * Cost: readers of the same question share one answer, and are served in turns (docs/internals/decisions/api.md#shared-answers).
  */
+import { isFabricError } from "../../base/errors/index.ts";
 import { type Topic, topicKey } from "../../registry/index.ts";
 import { type ContentReads, GuardedReads, type RegistryProgress } from "../access/guarded-reads.ts";
 import type { ApiWrites } from "../access/guarded-writes.ts";
-import { compileFilter, type Filter } from "../consul/filter/evaluate.ts";
+import type { Viewer } from "../access/sight.ts";
+import { compileFilter } from "../consul/filter/evaluate.ts";
+import { select } from "../consul/filter/select.ts";
 import type { Warnings } from "../consul/warnings.ts";
 import { originOf } from "../http/origin.ts";
 import type { Query } from "../http/query.ts";
-import { type ApiResponse, pathOf } from "../http/request.ts";
+import { type ApiResponse, empty, pathOf } from "../http/request.ts";
 import type { Call } from "../http/route.ts";
 import { jsonList } from "./json-list.ts";
 import { fanoutLimits } from "./limits.ts";
@@ -28,7 +31,7 @@ import { maySkipQueue, turn } from "./turns.ts";
 export interface ReadContext {
   readonly registry: RegistryProgress;
   /** Returns the registry's content that the request may read. @throws REGISTRY_TOKEN_UNKNOWN */
-  reads(call: Call): ContentReads;
+  reads(call: Call, viewer?: Viewer): ContentReads;
   /** @throws REGISTRY_TOKEN_UNKNOWN */
   writes(call: Call): ApiWrites;
   /** Policy for requests to which no rule applies. */
@@ -43,13 +46,15 @@ export interface ReadContext {
   readonly node: string;
 }
 
-export interface ReadAnswer extends ApiResponse, Answer {}
+export interface ReadAnswer extends ApiResponse, Answer {
+  readonly finished?: Promise<ReadAnswer>;
+}
 
 /**
  * Builds a response that other clients may receive too. It may depend on `reads`, on the path and the query, and with
- * `near` on the client's location, but on nothing else of the request.
+ * `near` on the client's location, but on nothing else of the request. It must not use `reads` after it has returned.
  */
-type Build = (headers: Record<string, string>, reads: ContentReads) => ApiResponse;
+type Build = (headers: Record<string, string>, reads: ContentReads) => ApiResponse | Promise<ApiResponse>;
 
 interface Read {
   readonly context: ReadContext;
@@ -112,7 +117,7 @@ function answerPlain(read: Read): ApiResponse | Promise<ApiResponse> {
   if (topic.kind === "kv") return built(read);
   const revision = context.registry.index;
   const known = context.answers.find(call.rights(), questionOf(read), revision);
-  return known ? responseOf(read, known) : turn(topicKey(topic)).then(() => shared(read, revision));
+  return known ? whenFinished(read, known, false) : turn(topicKey(topic)).then(() => shared(read, revision));
 }
 
 /**
@@ -133,18 +138,42 @@ function answerWatcher(read: Read): ApiResponse | Promise<ApiResponse> {
   return turn(topicKey(topic)).then(() => shared(read, revisionMin));
 }
 
-function shared(read: Read, revisionMin: number): ApiResponse {
+function shared(read: Read, revisionMin: number): ApiResponse | Promise<ApiResponse> {
   const { context, call, topic } = read;
   const { registry, answers } = context;
   // These answers name the client's own token.
   if (topic.kind === "acl") return built(read);
-  const build = () => ({ revision: registry.index, ...built(read) });
-  return responseOf(read, answers.findOrBuild(call.rights(), questionOf(read), revisionMin, build));
+  let isOwn = false;
+  const build = (viewer: Viewer): ReadAnswer => {
+    isOwn = true;
+    const revision = registry.index;
+    const response = built(read, viewer);
+    if (!(response instanceof Promise)) return { revision, ...response };
+    return { revision, ...empty(), finished: response.then((done) => ({ revision, ...done })) };
+  };
+  const answer = answers.findOrBuild(call.rights(), questionOf(read), revisionMin, build);
+  return whenFinished(read, answer, isOwn);
 }
 
-function built({ context, call, topic, build, mode }: Read): ApiResponse {
-  const reads = context.reads(call);
-  return marked(build(readHeaders(context, context.registry.indexOf(topic), mode), reads), reads);
+/** A filter stops when the client that started it leaves. One of the other clients then starts it again. */
+function whenFinished(read: Read, answer: ReadAnswer, isOwn: boolean): ApiResponse | Promise<ApiResponse> {
+  if (!answer.finished) return responseOf(read, answer);
+  return answer.finished.then(
+    (done) => responseOf(read, done),
+    (error: unknown) => {
+      if (isOwn || isFabricError(error, "API_BAD_REQUEST") || read.call.request.signal?.aborted) throw error;
+      return shared(read, answer.revision);
+    },
+  );
+}
+
+function built(
+  { context, call, topic, build, mode }: Read,
+  viewer?: Viewer,
+): ApiResponse | Promise<ApiResponse> {
+  const reads = context.reads(call, viewer);
+  const response = build(readHeaders(context, context.registry.indexOf(topic), mode), reads);
+  return response instanceof Promise ? response.then((done) => marked(done, reads)) : marked(response, reads);
 }
 
 /** The contact with the store may have changed since the answer was built. */
@@ -179,11 +208,9 @@ export function blockingList<Item>(
   shape: (item: Item) => object,
   items: (reads: ContentReads) => readonly Item[],
 ): ApiResponse | Promise<ApiResponse> {
-  const filter = hasFilter(call.query) && filterOf(call.query);
-  const build: Build = (headers, reads) => {
-    const found = items(reads);
-    return jsonList(call, filter ? found.filter((item) => filter(shape(item))) : found, shape, headers);
-  };
+  const filtered = filterOf(call);
+  const build: Build = (headers, reads) =>
+    filtered(items(reads), shape, (found) => jsonList(call, found, shape, headers));
   return blockingRead(context, call, topic, build, ["filter"]);
 }
 
@@ -191,9 +218,20 @@ export function hasFilter(query: Query): boolean {
   return query.get("filter").trim() !== "";
 }
 
+/** Passes the items that a request's `filter` selects to `use`, at once if there is no filter. `shape` is that of `select`. */
+type Filtered = <Item, Result>(
+  items: readonly Item[],
+  shape: (item: Item) => object,
+  use: (found: readonly Item[]) => Result,
+) => Result | Promise<Result>;
+
+const unfiltered: Filtered = (items, _, use) => use(items);
+
 /** @throws API_BAD_REQUEST */
-export function filterOf(query: Query): Filter {
-  return hasFilter(query) ? compileFilter(query.get("filter")) : () => true;
+export function filterOf({ query, request }: Call): Filtered {
+  if (!hasFilter(query)) return unfiltered;
+  const filter = compileFilter(query.get("filter"));
+  return (items, shape, use) => select(filter, items, shape, request).then(use);
 }
 
 /** Headers of every read; clients expect the index to be present. */

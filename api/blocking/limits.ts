@@ -10,6 +10,8 @@ export const fanoutLimits = {
   partBytes: 1024 * 1024,
   /** Size of each cache of shared answers, events or their parts. */
   sharedBytesMax: 32 * 1024 * 1024,
+  /** Answers for other rules that are compared with a token's rights before it gets its own. */
+  comparedAnswersMax: 4,
   /** Time after which these caches are emptied. */
   sharedMs: 1000,
   /** Up to this many readers of a lock are answered at once. */

@@ -83,7 +83,28 @@ describe("blocking queries for one change", () => {
     expect(await Promise.all(targets)).toEqual(["ab", "a", "ab", "ba"]);
   });
 
-  test("share answers and events between tokens only if their rules are equal", async () => {
+  test("of 100 tokens with different rules that see the same read the registry once", async () => {
+    const { get, put, registry, waiting, handle } = await start({ acl: "deny" });
+    const root = `?token=${await firstToken({ handle })}`;
+    const tokens: { SecretID: string }[] = [];
+    for (const ServiceName of times(100, (at) => `app-${at}`))
+      tokens.push(await put(`/v1/acl/token${root}`, { ServiceIdentities: [{ ServiceName }] }));
+    const polls = tokens.map(({ SecretID }) =>
+      get(`/v1/health/service/web?index=${registry.index}&token=${SecretID}`),
+    );
+    await waiting(100);
+    const reads = vi.spyOn(registry, "service");
+    await put(`/v1/catalog/register${root}`, {
+      Node: "a",
+      Address: "192.0.2.1",
+      Service: { Service: "web" },
+    });
+    const texts = await Promise.all((await Promise.all(polls)).map(bodyText));
+    expect(reads).toHaveBeenCalledTimes(1);
+    expect(texts.map((each) => JSON.parse(each).length)).toEqual(times(100, () => 1));
+  });
+
+  test("share answers and events between tokens only if they see the same", async () => {
     const { get, put, write, registry, waiting, handle } = await start({ acl: "deny" });
     const root = `?token=${await firstToken({ handle })}`;
     for (const Name of ["a", "b"])

@@ -17,6 +17,7 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { noteLimited, Shares } from "../../base/queue/index.ts";
 import { type Change, type ChangeCursor, type ChangePosition, Rights } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
+import type { Viewer } from "../access/sight.ts";
 import { listBody } from "../blocking/list-body.ts";
 import { waitSignal } from "../blocking/read-mode.ts";
 import type { Answer, SharedAnswers } from "../blocking/shared-answers.ts";
@@ -60,7 +61,7 @@ export class StreamCount {
 export interface EventSource {
   readonly registry: RegistryProgress;
   /** Returns the registry's content that the request may read. */
-  reads(call: Call): ContentReads;
+  reads(call: Call, viewer?: Viewer): ContentReads;
   readonly clock: Clock;
   readonly streams: StreamCount;
   readonly events: SharedAnswers;
@@ -191,9 +192,9 @@ function currentAnswer(
   call: Call,
 ): Answer {
   const revision = registry.index;
-  return events.findOrBuild(call.rights(), `current ${pathOf(call.request.target)}`, revision, () => ({
+  return events.findOrBuild(call.rights(), `current ${pathOf(call.request.target)}`, revision, (viewer) => ({
     revision,
-    body: listBody(now(reads(call)), {
+    body: listBody(now(reads(call, viewer)), {
       open: "",
       item: (subject) => `event: current\ndata: ${JSON.stringify({ revision, ...shape(subject) })}\n\n`,
       separator: "",
@@ -208,7 +209,7 @@ function partsOf(answer: Answer | undefined): ByteStream | Uint8Array[] {
   return body.length === 0 ? [] : [body];
 }
 
-/** Returns the events of one revision that the request may see, encoded once for all streams with its rights. */
+/** Returns the events of one revision that the request may see, encoded once for all streams that see the same. */
 function eventsOf(
   { registry, events }: EventSource,
   { prefix, shape }: Followed,
@@ -219,16 +220,18 @@ function eventsOf(
   // The anonymous token is no longer confined after the removal of the last tenant.
   const isOutsider = rights.isConfined || rights.isAnonymous;
   const item = ([at, { action, subject }]: [number, Change]) => {
-    if (!seesChange(rights, subject)) return "";
-    if (isOutsider && registry.ownerChanges.isOfFormerOwner(subject, revision)) return "";
     const isLast = at === changes.length - 1;
     const id = idOf(registry, revision, isLast ? undefined : seen + at + 1);
     return `event: ${action}\nid: ${id}\ndata: ${JSON.stringify({ revision, ...shape(subject) })}\n\n`;
   };
-  const build = () => ({
-    revision,
-    body: bytesOf(listBody([...changes.entries()], { open: "", item, separator: "", close: "" })),
-  });
+  const build = (viewer: Viewer) => {
+    const visible = [...changes.entries()].filter(
+      ([, { subject }]) =>
+        seesChange(viewer, subject) &&
+        !(isOutsider && registry.ownerChanges.isOfFormerOwner(subject, revision)),
+    );
+    return { revision, body: bytesOf(listBody(visible, { open: "", item, separator: "", close: "" })) };
+  };
   // A successor has the same rights as its predecessor.
   const question = `${revision}.${seen} ${registry.ownerChanges.latest} ${prefix}`;
   return bytesOf(events.findOrBuild(rights, question, revision, build).body);

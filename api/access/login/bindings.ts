@@ -1,5 +1,5 @@
 /**
- * Applies binding rules to a verified identity. Pure.
+ * Applies binding rules to a verified identity.
  *
  * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute. A name that
  * is built from a claim never gives a built-in policy.
@@ -12,7 +12,9 @@ import {
   syntheticPolicy,
   tenantUses,
 } from "../../../registry/index.ts";
+import { turn } from "../../blocking/turns.ts";
 import { compileFilter } from "../../consul/filter/evaluate.ts";
+import { select } from "../../consul/filter/select.ts";
 import { badRequest } from "../../http/query.ts";
 import { type Identity, loginDenied } from "./verifier.ts";
 
@@ -22,14 +24,14 @@ type BoundGrants = Grants & { readonly roles: readonly string[] };
 const variablePattern = /\$\{([^}]*)\}/g;
 
 /** @throws REGISTRY_PERMISSION_DENIED if no rule grants anything */
-export function boundGrants(
+export async function boundGrants(
   acl: AclReads,
   method: AclRecords["authMethods"],
   identity: Identity,
   datacenter: string,
-): BoundGrants {
+): Promise<BoundGrants> {
   const rules = acl.bindingRules.list().filter((rule) => rule.authMethod === method.id);
-  const grants = grantsOf(acl, rules, identity, datacenter);
+  const grants = await grantsOf(acl, rules, identity, datacenter);
   if (Object.values(grants).every(({ length }) => length === 0))
     throw loginDenied("no binding rule of the auth method grants this identity any right");
   // Nomad logs in separately for each service, and its rules give such a login only the service's name. If the tasks of the
@@ -37,20 +39,21 @@ export function boundGrants(
   const { nomad_service: service, ...ofTask } = identity.attributes["value"] ?? {};
   if (service === undefined) return grants;
   const task = { ...identity, attributes: { ...identity.attributes, value: ofTask } };
-  const tenant = tenantUses(grantsOf(acl, rules, task, datacenter), acl)[0]?.name;
+  const tenant = tenantUses(await grantsOf(acl, rules, task, datacenter), acl)[0]?.name;
   const own = grants.serviceIdentities.find(({ serviceName }) => serviceName === `${service}`.toLowerCase());
   if (tenant === undefined || !acl.tenants.has(tenant) || !own) return grants;
   const prefixed = { ...own, serviceName: `${tenant}-${own.serviceName}` };
   return { ...grants, serviceIdentities: [...grants.serviceIdentities, prefixed] };
 }
 
-function grantsOf(
+async function grantsOf(
   acl: AclReads,
   ofMethod: readonly BindingRule[],
   identity: Identity,
   datacenter: string,
-): BoundGrants {
-  const rules = ofMethod.filter((rule) => selects(rule, identity));
+): Promise<BoundGrants> {
+  const rules: BindingRule[] = [];
+  for (const rule of ofMethod) if (await selects(rule, identity)) rules.push(rule);
   const variables = variablesOf(identity);
   const rulesOf = (type: BindingRule["bindType"]) => rules.filter(({ bindType }) => bindType === type);
   const namesOf = (type: BindingRule["bindType"]) => [
@@ -92,11 +95,14 @@ export function assertBindingRule(
   else if (!/^[\w/-]+$/.test(name)) throw invalid(`BindName must be the name of a ${bindType}`);
 }
 
-function selects({ selector }: BindingRule, { attributes, absent }: Identity): boolean {
+async function selects({ selector }: BindingRule, { attributes, absent }: Identity): Promise<boolean> {
+  if (selector === "") return true;
+  // A method may have many rules, and compiling a selector takes up to a few milliseconds.
+  await turn(selects);
   const emptyValue = (group: string, name: string) =>
     Object.entries(absent?.[group] ?? {}).find(([known]) => known === name)?.[1];
   try {
-    return selector === "" || compileFilter(selector, emptyValue)(attributes);
+    return (await select(compileFilter(selector, emptyValue), [attributes], (item) => item)).length > 0;
   } catch {
     return false;
   }

@@ -5,6 +5,10 @@ import { FabricError } from "../../../base/errors/index.ts";
 export const filterCharsMax = 4096;
 /** Maximum nesting depth of parentheses and `not`. */
 export const filterDepthMax = 64;
+/** Steps of all regular expressions of a filter. */
+export const filterStepsMax = 4096;
+/** Work of a filter on one list: its comparisons, and the steps of each pattern times the characters that it reads. */
+export const filterWorkMax = 2 ** 32;
 
 export type Comparison = "==" | "in" | "matches" | "empty";
 

@@ -3,6 +3,11 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { compileFilter } from "./evaluate.ts";
+import { select } from "./select.ts";
+
+async function matches(text: string): Promise<boolean> {
+  return (await select(compileFilter(text), [item], (each) => each)).length > 0;
+}
 
 const item = {
   Node: { Node: "db-1", Meta: { rack: "a", "a.b": "x" } },
@@ -53,8 +58,8 @@ describe("expressions", () => {
     ["(Checks.Status == warning or Service.Port == 80) and Service.Service == web", true],
     ["not (Service.Port == 80 and not Service.Service == web)", true],
     ['Service.Service == "a\\"b"', false],
-  ])("%s is %s", (text, holds) => {
-    expect(compileFilter(text)(item)).toBe(holds);
+  ])("%s is %s", async (text, holds) => {
+    expect(await matches(text)).toBe(holds);
   });
 
   test.each([
@@ -77,8 +82,8 @@ describe("expressions", () => {
     'Service.Service == "\\q"',
     `${"(".repeat(65)}Service.Port == 80${")".repeat(65)}`,
     `Service.Service == "${"x".repeat(5000)}"`,
-  ])("%s is rejected", (text) => {
-    expect(() => compileFilter(text)(item)).toThrow(/^Failed to create boolean expression evaluator: /);
+  ])("%s is rejected", async (text) => {
+    await expect(matches(text)).rejects.toThrow(/^Failed to create boolean expression evaluator: /);
   });
 
   test("any text is true, false or rejected, and causes no other error", async () => {
@@ -92,9 +97,9 @@ describe("expressions", () => {
       fc.string(),
     );
     await fc.assert(
-      fc.property(text, (expression) => {
+      fc.asyncProperty(text, async (expression) => {
         try {
-          expect(typeof compileFilter(expression)(item)).toBe("boolean");
+          expect(typeof (await matches(expression))).toBe("boolean");
         } catch (error) {
           expect(error).toBeInstanceOf(FabricError);
         }
@@ -121,9 +126,9 @@ describe("expressions", () => {
       ),
     }));
     await fc.assert(
-      fc.property(tree, ([text, holds]) => {
+      fc.asyncProperty(tree, async ([text, holds]) => {
         fc.pre(text.length < 4000);
-        expect(compileFilter(text)(item)).toBe(holds);
+        expect(await matches(text)).toBe(holds);
       }),
     );
   });

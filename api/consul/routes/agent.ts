@@ -29,14 +29,10 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
   const services = (call: Call) => {
     refuseUnsupported(call.query, ["filter"]);
     const agent = agentOf(call);
-    const shown = agent
-      .services()
-      .filter(({ kind }) => kind !== containerNameKind)
-      .map((one) => agentServiceJson(one, self.datacenter));
-    return json(
-      call,
-      Object.fromEntries(shown.filter(filterOf(call.query)).map((one) => [one.ID, one])),
-      filteredHeader(agent),
+    const all = agent.services().filter(({ kind }) => kind !== containerNameKind);
+    const shape = (one: (typeof all)[number]) => agentServiceJson(one, self.datacenter);
+    return filterOf(call)(all, shape, (shown) =>
+      json(call, Object.fromEntries(shown.map(shape).map((one) => [one.ID, one])), filteredHeader(agent)),
     );
   };
 
@@ -57,8 +53,10 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
   const checks = (call: Call) => {
     refuseUnsupported(call.query, ["filter"]);
     const agent = agentOf(call);
-    const shown = agent.checks().map(agentCheckJson).filter(filterOf(call.query));
-    return json(call, Object.fromEntries(shown.map((one) => [one.CheckID, one])), filteredHeader(agent));
+    return filterOf(call)(agent.checks(), agentCheckJson, (shown) => {
+      const byId = shown.map(agentCheckJson).map((one) => [one.CheckID, one]);
+      return json(call, Object.fromEntries(byId), filteredHeader(agent));
+    });
   };
 
   const registerService = async (call: Call) => {

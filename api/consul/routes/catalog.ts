@@ -5,6 +5,7 @@ import {
   type NodeEntry,
   type ServiceInstance,
   type Topic,
+  tagFilter,
 } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import {
@@ -15,7 +16,7 @@ import {
   type ReadContext,
 } from "../../blocking/blocking.ts";
 import { type Call, json, nameArgument, type Route } from "../../http/route.ts";
-import { hasTags, matchesMeta, nodeMetaOf } from "../instance-filter.ts";
+import { matchesMeta, nodeMetaOf } from "../instance-filter.ts";
 import { addressedInstance, addressedService } from "../json/addressed.ts";
 import { catalogServiceJson, nodeJson, serviceJson } from "../json/consul-json.ts";
 import { sortedNear } from "../near.ts";
@@ -28,16 +29,15 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
   /** Returns names with their tags; with filters, only the tags of matching instances. */
   const services = (call: Call) => {
     const meta = nodeMetaOf(call.query);
-    const filter = filterOf(call.query);
+    const filtered = filterOf(call);
     const isFiltered = meta.length > 0 || hasFilter(call.query);
-    const isShown = (instance: ServiceInstance) =>
-      matchesMeta(instance.node, meta) && filter(catalogServiceJson(instance));
     const answer = (headers: Record<string, string>, reads: ContentReads) => {
-      const names = [...reads.serviceNames()];
-      const shown = isFiltered
-        ? names.flatMap(([name]) => tagsOn(name, reads.service(name).filter(isShown)))
-        : names;
-      return json(call, Object.fromEntries(shown), headers);
+      const names = reads.serviceNames();
+      if (!isFiltered) return json(call, Object.fromEntries(names), headers);
+      const found = [...names.keys()].flatMap((name) =>
+        reads.service(name).filter(({ node, service }) => service.name === name && matchesMeta(node, meta)),
+      );
+      return filtered(found, catalogServiceJson, (shown) => json(call, tagsByName(shown), headers));
     };
     return blockingRead(context, call, { kind: isFiltered ? "instances" : "services" }, answer, ["filter"]);
   };
@@ -45,10 +45,10 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
   const instances = (kind: "service" | "connect") => (call: Call) => {
     const name = nameArgument(call, "Missing service name");
     const meta = nodeMetaOf(call.query);
-    const tags = call.query.all("tag");
+    const hasTags = tagFilter(call.query.all("tag"));
     return blockingList(context, call, { kind, name }, catalogServiceJson, (reads) => {
       const found = reads[kind](name).filter(
-        (instance) => hasTags(instance.service, tags) && matchesMeta(instance.node, meta),
+        (instance) => hasTags(instance.service) && matchesMeta(instance.node, meta),
       );
       return sortedNear(context, reads, call, found, ({ node }) => node.name).map(addressedInstance(reads));
     });
@@ -65,16 +65,14 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
   /** Returns the node with its services; `filter` applies to the services. */
   const ofNode = (call: Call, answer: (node: NodeEntry | undefined, services: Services) => object | null) => {
     const name = nameArgument(call, "Missing node name");
-    const filter = filterOf(call.query);
+    const filtered = filterOf(call);
     const read = (headers: Record<string, string>, reads: ContentReads) => {
       const found = reads.node(name);
       const entries = found ? reads.servicesOfNode(found.name) : [];
-      const services = entries
-        .filter(({ kind }) => kind !== containerNameKind)
-        .map(addressedService(reads))
-        .map(serviceJson)
-        .filter(filter);
-      return json(call, answer(found, services), headers);
+      const services = entries.filter(({ kind }) => kind !== containerNameKind).map(addressedService(reads));
+      return filtered(services, serviceJson, (shown) =>
+        json(call, answer(found, shown.map(serviceJson)), headers),
+      );
     };
     return blockingRead(context, call, nodeTopic(context.reads(call), name), read, ["filter"]);
   };
@@ -115,9 +113,9 @@ function nodeTopic(reads: ContentReads, nameOrId: string): Topic {
     : { kind: "node", name: name ?? nameOrId };
 }
 
-function tagsOn(name: string, instances: readonly ServiceInstance[]): [string, string[]][] {
-  const found = instances.filter(({ service }) => service.name === name);
-  return found.length === 0
-    ? []
-    : [[name, [...new Set(found.flatMap(({ service }) => service.tags))].sort()]];
+function tagsByName(instances: readonly ServiceInstance[]): Record<string, string[]> {
+  const byName = Map.groupBy(instances, ({ service }) => service.name);
+  return Object.fromEntries(
+    [...byName].map(([name, own]) => [name, [...new Set(own.flatMap(({ service }) => service.tags))].sort()]),
+  );
 }

@@ -43,32 +43,33 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
     const { query, request } = call;
     const mode = readMode(query, registry.datacenter, ["filter"]);
     const name = query.get("name");
-    const filter = filterOf(query);
+    const filtered = filterOf(call);
     const node = request.node ?? context.node;
-    const listed = (reads: ContentReads) =>
-      reads
-        .events()
-        .filter(
-          (event) =>
-            (name === "" || event.name === name) && isReceiver(event, node) && filter(eventJson(event)),
-        );
+    const listed = <Result>(reads: ContentReads, use: (events: readonly EventEntry[]) => Result) =>
+      filtered(
+        reads.events().filter((event) => (name === "" || event.name === name) && isReceiver(event, node)),
+        eventJson,
+        use,
+      );
 
     const index = query.uint("index", "Invalid index");
     const untilMs = clock.monotonicMs() + boundedWaitMs(query.duration("wait", "Invalid wait time"));
-    while (index === indexOf(listed(context.reads(call)))) {
+    while (index !== undefined) {
+      const seen = registry.indexOf(topic);
+      if (index !== (await listed(context.reads(call), indexOf))) break;
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request, mode);
+      await context.longPolls.wait(topic, seen, leftMs, request, mode);
     }
 
     const immediate = new URLSearchParams(query.text);
     immediate.delete("index");
     // Clients with the same query share an answer.
     immediate.set("node", node);
-    const build = (headers: Record<string, string>, reads: ContentReads) => {
-      const events = listed(reads);
-      return jsonList(call, events, eventJson, { ...headers, "X-Consul-Index": String(indexOf(events)) });
-    };
+    const build = (headers: Record<string, string>, reads: ContentReads) =>
+      listed(reads, (events) =>
+        jsonList(call, events, eventJson, { ...headers, "X-Consul-Index": String(indexOf(events)) }),
+      );
     return blockingRead(context, { ...call, query: new Query(immediate.toString()) }, topic, build, [
       "filter",
     ]);

@@ -1,9 +1,9 @@
 /** `/v1/health/…`: services and nodes with their checks. */
-import type { CheckEntry, CheckStatus } from "../../../registry/index.ts";
+import { type CheckEntry, type CheckStatus, tagFilter } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingList, type ReadContext } from "../../blocking/blocking.ts";
 import { argument, type Call, nameArgument, type Route } from "../../http/route.ts";
-import { hasTags, matchesMeta, nodeMetaOf } from "../instance-filter.ts";
+import { matchesMeta, nodeMetaOf } from "../instance-filter.ts";
 import { addressedInstance } from "../json/addressed.ts";
 import { checkJson, instanceJson } from "../json/consul-json.ts";
 import { sortedNear } from "../near.ts";
@@ -13,10 +13,10 @@ export function healthRoutes(context: ReadContext): readonly Route[] {
     const name = nameArgument(call, "Missing service name");
     const passing = call.query.flag("passing", "Invalid value for ?passing");
     const meta = nodeMetaOf(call.query);
-    const tags = call.query.all("tag");
+    const hasTags = tagFilter(call.query.all("tag"));
     return blockingList(context, call, { kind, name }, instanceJson, (reads) => {
       const found = reads[kind](name)
-        .filter((one) => hasTags(one.service, tags) && matchesMeta(one.node, meta))
+        .filter((one) => hasTags(one.service) && matchesMeta(one.node, meta))
         .filter((one) => !passing || one.checks.every(({ status }) => status === "passing"));
       return sortedNear(context, reads, call, found, (one) => one.node.name).map(addressedInstance(reads));
     });

@@ -33,7 +33,9 @@ export function statusRoutes(context: ReadContext, self: SelfInfo, cluster: Clus
       ? servers.map((server) => ({ ...server, name: `${server.name}.${server.datacenter}` }))
       : [...servers, ...agents()];
     const headers = servers.length < all.length ? { "X-Consul-Results-Filtered-By-ACLs": "true" } : {};
-    return marked(json(call, shown.map(memberJson).filter(filterOf(call.query)), headers), reads);
+    return filterOf(call)(shown, memberJson, (found) =>
+      marked(json(call, found.map(memberJson), headers), reads),
+    );
   };
   return [
     { path: "/v1/status/leader", methods: { GET: leader }, isLocal: true },

@@ -50,10 +50,15 @@ export function loginRoutes(context: AclContext): Route[] {
     // This route verifies no token, so only the address tells clients apart.
     const client = sourceOf(request);
     const identity = await identify(method, body.text("bearertoken")?.trim() ?? "", client);
-    if (acl.authMethods.get(method.id) !== method)
-      throw new FabricError("REGISTRY_CONTENDED", "log in: the auth method has just changed; try again");
+    const assertUnchanged = () => {
+      if (acl.authMethods.get(method.id) !== method)
+        throw new FabricError("REGISTRY_CONTENDED", "log in: the auth method has just changed; try again");
+    };
+    const grants = await boundGrants(acl, method, identity, context.registry.datacenter).finally(
+      assertUnchanged,
+    );
     const token = await writer.createToken({
-      ...boundGrants(acl, method, identity, context.registry.datacenter),
+      ...grants,
       description: `token created via login${meta === "{}" ? "" : `: ${meta}`}`,
       local: method.tokenLocality !== "global",
       authMethod: method.id,

@@ -6,9 +6,10 @@
 import * as z from "zod";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { checkBounded } from "../../base/files/index.ts";
+import { readAtMost } from "../../base/text/index.ts";
 import { withReadableSentences } from "../access/hidden-services.ts";
 import { TenantTurns } from "../access/tenant-turns.ts";
-import type { ApiResponse } from "../http/request.ts";
+import type { ApiResponse, ByteStream } from "../http/request.ts";
 import type { Call, Route, RouteHandler } from "../http/route.ts";
 
 export interface Answer {
@@ -55,6 +56,8 @@ interface Spec<Query extends z.ZodObject, Body extends z.ZodType | "bytes">
   extends Omit<Operation, "query" | "body" | "handle"> {
   readonly query?: Query;
   readonly body?: Body;
+  /** For a route that `takesLongBody` names: the size of a JSON body, which is read only after the token's rights are checked. */
+  readonly longBodyBytesMax?: number;
   /** The request lasts, so a tenant's requests do not take turns. The handler must share its own limit. */
   readonly isLasting?: true;
   readonly handle: (
@@ -72,17 +75,22 @@ export function operation<
   Query extends z.ZodObject = typeof nothing,
   Body extends z.ZodType | "bytes" = "bytes",
 >(spec: Spec<Query, Body>): Operation {
-  const { query = nothing, body, handle, isLasting, ...rest } = spec;
+  const { query = nothing, body, handle, isLasting, longBodyBytesMax, ...rest } = spec;
   let turns: TenantTurns | undefined;
   const run = async (call: Call): Promise<ApiResponse> => {
     assertNeeds(call, spec.needs);
     if (spec.argument && !spec.argument.mayBeEmpty && call.rest === "")
       throw refused(call, `name ${spec.path.replace(/^.*\{(\w+)\}$/, "$1")} in the path`);
-    const input = {
-      query: parse(call, query, readQuery(call, query)),
-      body: body instanceof z.ZodType ? parse(call, body, readJson(call)) : undefined,
+    const parameters = parse(call, query, readQuery(call, query));
+    const handlerFor = (bytes: Uint8Array) => {
+      const content = body instanceof z.ZodType ? parse(call, body, readJson(call, bytes)) : undefined;
+      return () => handle(call, { query: parameters, body: content } as Parameters<typeof handle>[1]);
     };
-    const answer = () => handle(call, input as Parameters<typeof handle>[1]);
+    const { upload } = call.request;
+    const answer =
+      upload && longBodyBytesMax
+        ? () => withLongBody(call, upload, longBodyBytesMax, (bytes) => handlerFor(bytes)())
+        : handlerFor(call.request.body);
     if (spec.needs === "open" || spec.needs === "guarded") return answer();
     // Read first, so that a token which expires meanwhile does not hide the result of a write.
     const rights = call.rights();
@@ -171,9 +179,35 @@ function parse<T extends z.ZodType>(call: Call, schema: T, value: unknown): z.ou
   );
 }
 
-function readJson(call: Call): unknown {
+/** Requests with a body above `bodyBytesMax` that a process handles at a time. */
+export const longBodiesMax = 8;
+let longBodies = 0;
+
+/** @throws API_LIMIT, API_BAD_REQUEST */
+async function withLongBody(
+  call: Call,
+  upload: ByteStream,
+  bytesMax: number,
+  use: (bytes: Uint8Array) => ApiResponse | Promise<ApiResponse>,
+): Promise<ApiResponse> {
+  if (longBodies >= longBodiesMax)
+    throw new FabricError(
+      "API_LIMIT",
+      `read the request: ${longBodiesMax} long requests are in progress; retry`,
+    );
+  longBodies++;
   try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(call.request.body));
+    const bytes = await readAtMost(upload, bytesMax);
+    if (!bytes) throw refused(call, `the body has more than ${bytesMax} bytes; send less in one request`);
+    return await use(bytes);
+  } finally {
+    longBodies--;
+  }
+}
+
+function readJson(call: Call, bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (error) {
     throw refused(call, messageOf(error));
   }

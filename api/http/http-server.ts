@@ -26,6 +26,7 @@ import {
   isByteStream,
   isUpload,
   plainText,
+  takesLongBody,
 } from "./request.ts";
 import { createTlsFront, type TlsFront, type TlsFrontOptions } from "./tls-front.ts";
 import { WriteBatch } from "./write-batch.ts";
@@ -193,9 +194,10 @@ export class HttpServer implements Departures {
       this.#answer(message, response, noBody);
       return;
     }
-    const isStream = isUpload({ method, target: url });
     const { bodyBytesMax } = this.#limits;
-    if (!isStream && Number(length ?? 0) > bodyBytesMax) {
+    const isLong = Number(length ?? 0) > bodyBytesMax;
+    const isStream = isUpload({ method, target: url }) || (isLong && takesLongBody({ method, target: url }));
+    if (!isStream && isLong) {
       this.#refuseBody(response);
       return;
     }

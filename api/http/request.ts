@@ -16,7 +16,7 @@ export interface ApiRequest {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
   readonly body: Uint8Array;
   /**
-   * Replaces `body`, which is then empty, if `isUpload` returns true. Handlers read it to the end or answer without
+   * Replaces `body`, which is then empty, if `isUpload` returns true, or for a long body where `takesLongBody` does. Handlers read it to the end or answer without
    * it.
    */
   readonly upload?: ByteStream | undefined;
@@ -79,6 +79,11 @@ export interface ApiResponse {
 /** Whether only the handler limits the size of the request's body. */
 export function isUpload({ method, target }: Pick<ApiRequest, "method" | "target">): boolean {
   return method === "PUT" && ["/v1/snapshot", "/v1/heddle/restore"].includes(pathOf(target));
+}
+
+/** Whether a body above the listener's limit is passed on as an upload. Its operation then has `longBodyBytesMax`. */
+export function takesLongBody({ method, target }: Pick<ApiRequest, "method" | "target">): boolean {
+  return method === "POST" && ["/v1/heddle/plan", "/v1/heddle/apply"].includes(pathOf(target));
 }
 
 /** Returns the body of an upload. A caller in this process may pass it in one piece. */

@@ -27,7 +27,7 @@ import { table } from "../table.ts";
 import { tenantOfToken } from "../token-tenant.ts";
 import { applyWarnings, endedEnforcement, policiesPath, warn } from "./policy.ts";
 
-/** An apply may wait for another one, and then writes its members one by one. */
+/** An apply may wait for another one, and then writes its members. */
 const applyTimeoutMs = 600_000;
 
 /** Adds the place in the file to an error. */

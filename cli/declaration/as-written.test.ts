@@ -171,7 +171,7 @@ describe("a module", () => {
   });
 
   test("is read no further than a set can hold", async () => {
-    const code = `const keys = {}; for (let i = 0; i < 600; i++) keys["k" + i] = "x".repeat(1000);
+    const code = `const keys = {}; for (let i = 0; i < 600; i++) keys["k" + i] = "x".repeat(16_000);
       Object.defineProperty(keys, "last", { enumerable: true, get() { throw new Error("read too far"); } });
       export default { set: "a", keys };`;
     await expect(readModule(code)).rejects.toMatchObject({ code: "SET_LIMIT" });
@@ -180,7 +180,7 @@ describe("a module", () => {
 
 describe("a set that is too large", () => {
   const keysOf = (from: number, to: number) =>
-    Object.fromEntries(Array.from({ length: to - from }, (_, i) => [`app/k${from + i}`, "v"]));
+    Object.fromEntries(Array.from({ length: to - from }, (_, i) => [`app/k${from + i}`, "v".repeat(1100)]));
 
   test("names the first entry that does not fit, and the advice moves keys without removing one", async () => {
     const fabric = await declaredFabric();

@@ -30,9 +30,12 @@ export function checkContent(root: unknown, { invalid, tooLarge }: Refusals): un
   const place: (string | number)[] = [];
   const around = new Set<object>();
   let chars = 0;
+  let charsBesideKeys = 0;
   const count = (text: string) => {
     chars += text.length + 1;
-    if (chars > setLimits.setBytesMax) throw tooLarge(place, Buffer.byteLength(text));
+    if (place[0] !== "keys") charsBesideKeys += text.length + 1;
+    if (chars > setLimits.setBytesMax || charsBesideKeys > setLimits.setEntriesBytesMax)
+      throw tooLarge(place, Buffer.byteLength(text));
     if (!text.isWellFormed())
       throw invalid(place, "the text has half of a surrogate pair; remove or complete it");
   };

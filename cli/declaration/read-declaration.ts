@@ -39,11 +39,15 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
   const split = `move entries ${splitAdvice}`;
   const { value, lineOf } = isModule(path) ? await runModule(path, text) : await parseText(name, text, split);
   const tooLarge = (place: Place, ownBytes: number) => {
-    const most = `more than the ${kibibytes(setLimits.setBytesMax)} that a set holds`;
+    const { setBytesMax, setEntriesBytesMax } = setLimits;
+    const isKey = place[0] === "keys";
+    const most = isKey
+      ? `${kibibytes(setBytesMax)} that a set holds`
+      : `${kibibytes(setEntriesBytesMax)} that a set holds apart from keys`;
     const why =
-      place[0] === "keys" && ownBytes > setLimits.setBytesMax
-        ? `this key alone has ${most}; ${keyAdvice}`
-        : `the entries up to here have ${most}; ${split}`;
+      isKey && ownBytes > setEntriesBytesMax
+        ? `this key alone has more than the ${kibibytes(setEntriesBytesMax)} that an entry may take; ${keyAdvice}`
+        : `the entries up to here have more than the ${most}; ${split}`;
     const line = lineOf(place);
     return new FabricError("SET_LIMIT", `read ${where(name, line)}: ${why}`, {
       details: { path: name, line },
@@ -82,7 +86,8 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
     }
     files.set(file.path, read.toString("base64"));
     bytes += read.length;
-    if (bytes > setLimits.setBytesMax) throw tooLarge(file.at, read.length);
+    if (bytes > setLimits.setBytesMax || read.length > setLimits.setEntriesBytesMax)
+      throw tooLarge(file.at, read.length);
   }
   const locate = (error: unknown) =>
     isFabricError(error) && Array.isArray(error.details["at"]) ? at(error, error.details["at"]) : error;

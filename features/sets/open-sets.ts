@@ -6,13 +6,14 @@ import type { DeclarationHost } from "./declaration/kind.ts";
 import { Planner } from "./declaration/planner.ts";
 import { type LockOptions, SetLock } from "./lock.ts";
 import { Restorer } from "./restorer.ts";
+import type { SetRecords } from "./set-records.ts";
 import { Sets } from "./sets.ts";
 
 export type SetBackends = Omit<DeclarationHost, "assertNoServiceRange"> & {
   readonly acl?: ServerAcl;
 };
 
-export function openSets(backends: SetBackends, context: LockOptions) {
+export function openSets(backends: SetBackends, context: LockOptions & { readonly records: SetRecords }) {
   const { registry, writer, policies, acl } = backends;
   const planner = new Planner({
     ...backends,

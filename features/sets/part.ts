@@ -3,7 +3,7 @@
  * demand.
  */
 import { Runner } from "../../base/clock/index.ts";
-import { backendsPart, serverPart, storePart } from "../../daemon/server/index.ts";
+import { backendsPart, levelPart, serverPart, storePart } from "../../daemon/server/index.ts";
 import { setsPrefix } from "../../registry/index.ts";
 import { PrefixMirror } from "../../store/index.ts";
 import { bgpPart } from "../bgp/server/part.ts";
@@ -14,12 +14,13 @@ import { tenantsPart } from "../tenants/server/part.ts";
 import type { SetMember } from "./declaration/member.ts";
 import { setLimits } from "./limits.ts";
 import type { openSets } from "./open-sets.ts";
-import { readSets } from "./records.ts";
+import { SetRecords } from "./set-records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
   needs: {
     storage: storePart,
+    level: levelPart,
     api: backendsPart,
     policies: policyPart,
     bgp: bgpPart,
@@ -27,9 +28,14 @@ export const setsPart = serverPart({
     routes: routesPart,
     tenants: tenantsPart,
   },
-  async open({ options, clock, log, teardown }, { storage, api, policies, bgp, peers, routes, tenants }) {
+  async open(
+    { options, clock, log, teardown },
+    { storage, level, api, policies, bgp, peers, routes, tenants },
+  ) {
     const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
+    const isUpgraded = () => level.isRaised;
+    const records = new SetRecords(store, isUpgraded);
     let opened: Promise<ReturnType<typeof openSets>> | undefined;
     const load = () =>
       (opened ??= import("./open-sets.ts").then(async (module) =>
@@ -41,6 +47,7 @@ export const setsPart = serverPart({
             peers: await peers(),
             routes: await routes(),
             tenants,
+            isUpgraded,
             networksMax: options.limits?.ipam?.networksMax,
           },
           {
@@ -50,6 +57,7 @@ export const setsPart = serverPart({
             },
             clock,
             log,
+            records,
           },
         ),
       ));
@@ -61,18 +69,19 @@ export const setsPart = serverPart({
     storage.onShared(async () => (await opened)?.lock.earlierTasks());
     const sets = async () => (await load()).sets;
     const check = async () => {
-      if (mirror.records.size > 0 && api.registry.contact().following) await (await load()).restorer.check();
+      if ((mirror.records.size > 0 || opened) && api.registry.contact().following)
+        await (await load()).restorer.check();
     };
     return {
       declaredSets: {
         list: async () => (await sets()).list(),
-        read: () => readSets(store),
+        read: () => records.read(),
         release: async (name) => (await sets()).release(name),
       },
       operations: async () => (await import("./routes.ts")).setOperations(sets),
       async setOfPeer(peer) {
         const has = ({ section, name }: SetMember) => section === "peers" && name === peer;
-        return [...(await readSets(store))].find(([, { members }]) => members.some(has))?.[0];
+        return [...(await records.read())].find(([, { members }]) => members.some(has))?.[0];
       },
       serve() {
         const action = "compare the sets with the fabric";
@@ -87,7 +96,7 @@ export const setsPart = serverPart({
         teardown.add("check of sets", () => runner.stop());
       },
       tenantProblems: async () =>
-        (await import("./sets-row.ts")).ownedProblems(await readSets(store), api.registry, clock.wallMs()),
+        (await import("./sets-row.ts")).ownedProblems(await records.read(), api.registry, clock.wallMs()),
       async status() {
         if (mirror.records.size === 0) return [];
         const { setsComponent } = await import("./sets-row.ts");

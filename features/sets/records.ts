@@ -1,12 +1,12 @@
 /**
  * The records of sets in the store, as JSON:
  *
- *   sets/declared/<name>    the members; part of snapshots
+ *   sets/declared/…         the members (registry/declared-sets.ts); part of snapshots
  *   sets/reports/<name>     what the servers restored or could not; apart, so that a report does not rewrite the members
  */
 
-import { declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
-import { putRecord, type Store, type Write } from "../../store/index.ts";
+import { type DeclaredSet, declaredSetsIn, declaredSetsPrefix, setsPrefix } from "../../registry/index.ts";
+import { putRecord, type Store, type StoreItem, type Write } from "../../store/index.ts";
 import type { SetMember } from "./declaration/member.ts";
 import type { SetSummary } from "./shapes.ts";
 
@@ -15,14 +15,7 @@ export const reportsPrefix = `${setsPrefix}reports/`;
 /** Stands for the owner of a server's socket, who has all rights without a token. No token has this ID. */
 export const ownerAccessor = "owner";
 
-export interface SetRecord {
-  readonly members: readonly SetMember[];
-  /** Present until the apply has finished: former members, which the set owns until they are removed. */
-  readonly leaving?: readonly SetMember[];
-  /** Accessor ID of the token that applied the set, or `ownerAccessor`; "" for the anonymous token, and without ACLs. */
-  readonly accessor: string;
-  readonly appliedAtMs: number;
-}
+export type SetRecord = DeclaredSet<SetMember>;
 
 export type SetReport = Pick<SetSummary, "restored" | "problem">;
 
@@ -46,32 +39,18 @@ export interface StoredSet extends SetRecord {
   readonly currentReport: SetReport;
 }
 
-/** Returns all sets by name, in order. @throws STORE_UNAVAILABLE */
-export async function readSets(store: Store): Promise<ReadonlyMap<string, StoredSet>> {
-  const { items } = await store.range(setsPrefix);
-  const texts = new Map(items.map(({ key, value }) => [key, Buffer.from(value).toString()]));
-  const sets = new Map<string, StoredSet>();
-  for (const [key, text] of texts) {
-    if (!key.startsWith(declaredSetsPrefix)) continue;
-    const name = key.slice(declaredSetsPrefix.length);
-    const report = texts.get(reportsPrefix + name) ?? "{}";
-    sets.set(name, {
-      ...JSON.parse(text),
-      report: JSON.parse(report),
-      currentReport: currentReport(text, report),
-    });
-  }
-  return sets;
+export function setsIn(items: readonly StoreItem[]): ReadonlyMap<string, SetRecord> {
+  return declaredSetsIn<SetMember>(items);
 }
 
-/** Also deletes the report, which was about the previous members. A set without members is deleted. */
-export function setWrites(name: string, record?: SetRecord): readonly Write[] {
-  const key = declaredSetsPrefix + name;
-  const forget: Write = { op: "delete", key: reportsPrefix + name };
-  if (!record || record.members.length + (record.leaving?.length ?? 0) === 0)
-    return [{ op: "delete", key }, forget];
-  const { members, leaving, accessor, appliedAtMs } = record;
-  return [putRecord(key, { members, leaving, accessor, appliedAtMs }), forget];
+/** For a rare reader; set-records.ts keeps what it has parsed. @throws STORE_UNAVAILABLE */
+export async function readSets(store: Store): Promise<ReadonlyMap<string, SetRecord>> {
+  return setsIn((await store.range(declaredSetsPrefix)).items);
+}
+
+export function withReport(set: SetRecord, stored: Uint8Array | undefined): StoredSet {
+  const report: SetReport = stored ? JSON.parse(Buffer.from(stored).toString()) : {};
+  return { ...set, report, currentReport: { ...(set.leaving && pending), ...report } };
 }
 
 export function reportWrite(name: string, report: SetReport): Write {

@@ -8,7 +8,7 @@
  *   an interrupted apply: together with the new ones they would be a state that no file describes.
  * - The policies of a set and the labels of its networks are restored as one change.
  *
- * Cost: nothing while the store does not change; otherwise one comparison of all members per `setCheckMs`.
+ * Cost: nothing while the store does not change; otherwise one comparison per `setCheckMs` of the members that may differ (suspects.ts).
  */
 
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
@@ -22,11 +22,17 @@ import { growthOf } from "./growth.ts";
 import { setLimits } from "./limits.ts";
 import type { Turn } from "./lock.ts";
 import { isPolicyChange, isRelabelling, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
-import { ownerAccessor, readSets, reportWrite, type StoredSet } from "./records.ts";
+import { ownerAccessor, reportWrite, type StoredSet } from "./records.ts";
 import type { SetsOptions } from "./sets.ts";
+import { Suspects } from "./suspects.ts";
+import { type Attempt, putMembers } from "./write-members.ts";
+
+/** Restored members that the log names per pass. */
+const loggedMembersMax = 100;
 
 export class Restorer {
   readonly #options: SetsOptions;
+  readonly #suspects: Suspects;
   /** Revision of the store at the last comparison that left nothing to retry. */
   #checkedIndex = 0;
   /** By set: the time before which a failed write is not repeated. */
@@ -34,19 +40,22 @@ export class Restorer {
 
   constructor(options: SetsOptions) {
     this.#options = options;
+    this.#suspects = new Suspects(options.registry, (member) => options.planner.topicOf(member));
   }
 
   /** @throws errors of the store, SET_BUSY */
   async check(): Promise<void> {
-    const { store, registry, writer, lock, clock } = this.#options;
+    const { store, records, registry, writer, lock, clock } = this.#options;
     const { index } = registry;
     if (index === this.#checkedIndex && this.#retryAtMs.size === 0) return;
     for (const [name, atMs] of this.#retryAtMs) if (atMs <= clock.monotonicMs()) this.#retryAtMs.delete(name);
     // During a recovery the networks come back from the nodes.
     if (await isGathering(store)) return;
-    for (const [name, set] of await readSets(store)) {
+    const sets = await records.read();
+    this.#suspects.keepOnly(sets);
+    for (const [name, set] of sets) {
       if (this.#retryAtMs.has(name)) continue;
-      const changes = await this.#differences(set);
+      const changes = await this.#differences(name, set);
       if (changes.some(({ refusal }) => !refusal) || this.#problemOf(set, changes) !== set.report.problem)
         await lock.run((turn) =>
           writer.withinQuotas(growthOf(tenantOfName(name, registry.acl.tenants), set.members), () =>
@@ -58,18 +67,18 @@ export class Restorer {
   }
 
   async #restore(name: string, { store, assertHeld }: Turn): Promise<void> {
-    const { registry, clock, log } = this.#options;
+    const { records, registry, clock, log } = this.#options;
     await registry.barrier();
-    const set = (await readSets(store)).get(name);
+    const set = (await records.read()).get(name);
     if (!set) return;
-    const changes = await this.#differences(set);
+    const changes = await this.#differences(name, set);
     const work = changes.filter(({ refusal }) => !refusal);
     // Many writes take seconds, for example after a snapshot. The status must not be ok meanwhile.
     if (work.length > 1 && set.report.problem === undefined && !set.leaving) {
       const problem = `restoring ${count(work.length, "member")}`;
       await store.txn({ success: [reportWrite(name, { ...set.report, problem })] });
     }
-    const attempt = async (together: readonly SetChange[], write: () => Promise<void>) => {
+    const attempt: Attempt = async (together, write) => {
       assertHeld();
       try {
         await write();
@@ -79,20 +88,18 @@ export class Restorer {
         this.#retryAtMs.set(name, clock.monotonicMs() + setLimits.setRetryMs);
       }
     };
-    const put = async (selected: readonly SetChange[]) => {
-      for (const change of selected)
-        await attempt([change], async () => {
-          if (change.action === "replace" && change.before) await change.kind.remove(change.before);
-          await putMember(change);
-        });
-    };
+    const put = (selected: readonly SetChange[]) =>
+      putMembers(selected, attempt, async (change) => {
+        if (change.action === "replace" && change.before) await change.kind.remove(change.before);
+        await putMember(change);
+      });
     await put(work.filter(isWrittenFirst));
     const together = work.filter((each) => !each.refusal && (isPolicyChange(each) || isRelabelling(each)));
     const differing = new Set(changes.filter(isPolicyChange).map(({ member }) => member.name));
     const equal = set.members.filter(({ section, name }) => section === "policies" && !differing.has(name));
     await attempt(together, () => writePolicies(this.#options.policies, together, equal));
     await put(work.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
-    for (const change of work.filter(({ refusal }) => !refusal)) {
+    for (const change of work.filter(({ refusal }) => !refusal).slice(0, loggedMembersMax)) {
       const found = change.action === "remove" ? "left over" : change.before ? "changed" : "missing";
       log.warn(
         { set: name, member: titleOf(change), found },
@@ -112,11 +119,14 @@ export class Restorer {
   }
 
   /** Returns the members that differ, each with a refusal unless it can be restored. */
-  async #differences({ members, leaving = [], accessor }: StoredSet): Promise<readonly SetChange[]> {
+  async #differences(
+    name: string,
+    { members, leaving = [], accessor }: StoredSet,
+  ): Promise<readonly SetChange[]> {
     const { planner } = this.#options;
     const formerPolicies = leaving.filter(({ section }) => section === "policies");
-    const changes = (await planner.compare(members, formerPolicies)).filter(
-      ({ action }) => action !== "keep",
+    const changes = await this.#suspects.compare(name, members, async (suspects) =>
+      (await planner.compare(suspects, formerPolicies)).filter(({ action }) => action !== "keep"),
     );
     let scope: TenantSetRules | undefined;
     for (const change of changes) {

@@ -4,6 +4,7 @@
  */
 import * as z from "zod";
 import { empty, json, type Operation, operation } from "../../api/index.ts";
+import { setLimits } from "./limits.ts";
 import type { Sets } from "./sets.ts";
 import { importedSetShape, setPlanShape, setRequestShape, setSummaryShape } from "./shapes.ts";
 
@@ -17,6 +18,7 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
       path: "/v1/heddle/plan",
       summary: "Compares a declaration with the fabric, and changes nothing.",
       body: setRequestShape.omit({ plan: true }),
+      longBodyBytesMax: setLimits.setRequestBytesMax,
       answers: { 200: { description: "The steps of an apply, also refused ones.", schema: setPlanShape } },
       handle: async (call, { body }) => json(call, await (await sets()).plan(body, call.rights())),
     }),
@@ -27,6 +29,7 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
       path: "/v1/heddle/apply",
       summary: "Changes the fabric to match a declaration. One without members removes its set.",
       body: setRequestShape,
+      longBodyBytesMax: setLimits.setRequestBytesMax,
       answers: { 200: { description: "The steps that were taken.", schema: setPlanShape } },
       handle: async (call, { body }) => json(call, await (await sets()).apply(body, call.rights())),
     }),

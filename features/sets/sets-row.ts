@@ -41,8 +41,8 @@ export function setsComponent(
   nowMs: number,
 ): readonly ComponentStatus[] {
   const sets = [...records].flatMap(([key, text]) => {
-    const [kind, name = ""] = key.split("/");
-    return kind === "declared"
+    const [kind, name = "", part] = key.split("/");
+    return kind === "declared" && part === undefined
       ? [{ name, text, ...currentReport(text, records.get(`reports/${name}`)) }]
       : [];
   });

@@ -270,7 +270,12 @@ describe("apply()", () => {
       { queries: [{ name: "a", service: { service: "a" }, dns: { ttl: "x" } }] },
     ],
     ["CONTROL_LINK_INVALID", ["exports", 0], { exports: ["a b"] }],
-    ["SET_LIMIT", ["keys", "b"], { keys: { a: "x".repeat(300_000), b: "x".repeat(300_000) } }],
+    ["SET_LIMIT", ["keys", "b"], { keys: { a: "x", b: '"'.repeat(300_000) } }],
+    [
+      "SET_LIMIT",
+      ["keys", "k27"],
+      { keys: Object.fromEntries(Array.from({ length: 28 }, (_, at) => [`k${at}`, "x".repeat(300_000)])) },
+    ],
   ])("refuses with %s at %j, and writes nothing", async (code, at, mistake) => {
     const fabric = await declaredFabric();
     await fabric.apply(shop);
@@ -397,15 +402,15 @@ describe("the restorer", () => {
     const fabric = await declaredFabric();
     await fabric.apply(shop);
     const { restorer } = fabric.server();
-    const { kvPut } = fabric.writer;
+    const { txn } = fabric.writer;
     const checks: Promise<void>[] = [];
-    vi.spyOn(fabric.writer, "kvPut").mockImplementation((...input) => {
+    vi.spyOn(fabric.writer, "txn").mockImplementation((...input) => {
       checks.push(restorer.check());
-      return kvPut.apply(fabric.writer, input);
+      return txn.apply(fabric.writer, input);
     });
     await fabric.server().sets.apply(request(changed), allRights);
     await Promise.all(checks);
-    expect(checks).toHaveLength(2);
+    expect(checks).toHaveLength(3);
     expect(fabric.logged.filter((line) => /^restored|did not finish/.test(line))).toEqual([]);
   });
 

@@ -20,18 +20,21 @@ import { gatewayReason } from "../peers/server/tenant-peers.ts";
 import type { StoredPolicies } from "../policy/server/stored-policies.ts";
 import type { SetChange, SetMember } from "./declaration/member.ts";
 import { whyOtherFile } from "./declaration/other-file.ts";
-import type { Declared, Planner } from "./declaration/planner.ts";
+import type { Declared, OwnerOf, Planner } from "./declaration/planner.ts";
 import { isSetOfTenant, isTenantSection, setOfOperator } from "./declaration/tenant-set-rules.ts";
 import { growthOf } from "./growth.ts";
 import { setLimits } from "./limits.ts";
 import type { SetLock, Turn } from "./lock.ts";
-import { isPolicyChange, isWrittenFirst, putMember, writePolicies } from "./policy-step.ts";
-import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";
+import { isPolicyChange, isWrittenFirst, writePolicies } from "./policy-step.ts";
+import { ownerAccessor, type SetRecord, type StoredSet } from "./records.ts";
+import type { SetRecords } from "./set-records.ts";
 import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
+import { type Attempt, putMembers, removeMembers } from "./write-members.ts";
 
 export interface SetsOptions {
   readonly store: Store;
-  readonly registry: Pick<RegistryReads, "barrier" | "index" | "acl" | "tenancy">;
+  readonly records: SetRecords;
+  readonly registry: Pick<RegistryReads, "onChange" | "barrier" | "index" | "acl" | "tenancy">;
   readonly writer: Pick<RegistryWrites, "withinQuotas">;
   readonly planner: Planner;
   readonly policies: Pick<StoredPolicies, "changePolicies">;
@@ -51,7 +54,7 @@ export class Sets {
 
   /** Returns all sets, or those of one tenant. */
   async list(tenant?: string): Promise<readonly SetSummary[]> {
-    return [...(await readSets(this.#options.store))]
+    return [...(await this.#options.records.read())]
       .filter(([name]) => isVisible(name, tenant))
       .map(([name, { members, appliedAtMs, currentReport }]) => {
         const sections = [...Map.groupBy(members, ({ section }) => section)];
@@ -67,10 +70,15 @@ export class Sets {
 
   /** Returns the plan that it carried out. @throws SET_PLAN_OUTDATED, SET_BUSY, the first refusal, as `plan` */
   apply(request: SetRequest, rights: Rights): Promise<SetPlan> {
-    const { lock, acl, clock, log, planner, writer } = this.#options;
+    const { lock, acl, clock, log, planner, writer, records } = this.#options;
     const accessor = acl && rights === allRights ? ownerAccessor : rights.spec.accessor;
     const apply = async ({ store, assertHeld }: Turn, declared: Declared): Promise<SetPlan> => {
-      const { plan, changes, sets, members, leaving } = await this.#plan(request, rights, "write", declared);
+      const { plan, changes, sets, ownerOf, members, leaving } = await this.#plan(
+        request,
+        rights,
+        "write",
+        declared,
+      );
       const { set, id, steps } = plan;
       if (request.plan !== undefined && request.plan !== id && steps.length > 0) throw outdated(set);
       const refusal = steps.find((step) => step.refusal)?.refusal;
@@ -85,28 +93,26 @@ export class Sets {
       const removals = changes
         .filter(({ action }) => action === "remove" || action === "replace")
         .toReversed();
-      const remove = async (selected: typeof removals) => {
-        for (const { kind, before } of selected) {
-          assertHeld();
-          if (before) await kind.remove(before);
-        }
+      const attempt: Attempt = (_, write) => {
+        assertHeld();
+        return write();
       };
+      const remove = (selected: typeof removals) => removeMembers(selected, attempt);
       await remove(removals.filter(({ kind }) => kind.replaces));
-      const intent = setWrites(set, { ...record, leaving });
-      await store.txn({ success: [...intent, ...adoptions(set, members, sets)] });
+      const others = adoptions(set, members, sets, ownerOf);
+      await records.write(store, new Map([[set, { ...record, leaving }], ...others]));
       const put = async (selected: typeof changes) => {
         for (const [kind, own] of Map.groupBy(selected, (change) => change.kind)) {
-          const together = own.filter(
-            ({ action }) => kind.createAll && (action === "create" || action === "replace"),
-          );
+          const isTogether = ({ action }: SetChange) =>
+            kind.createAll !== undefined && (action === "create" || action === "replace");
           await kind.createAll?.(
-            together.map(({ member }) => member.spec),
+            own.filter(isTogether).map(({ member }) => member.spec),
             assertHeld,
           );
-          for (const change of own.filter((each) => !together.includes(each))) {
-            assertHeld();
-            await putMember(change);
-          }
+          await putMembers(
+            own.filter((each) => !isTogether(each)),
+            attempt,
+          );
         }
       };
       await put(changes.filter(isWrittenFirst));
@@ -114,7 +120,7 @@ export class Sets {
       await writePolicies(this.#options.policies, changes);
       await put(changes.filter((change) => !isWrittenFirst(change) && !isPolicyChange(change)));
       await remove(removals.filter((change) => !change.kind.replaces && !isPolicyChange(change)));
-      await store.txn({ success: setWrites(set, record) });
+      await records.write(store, new Map([[set, record]]));
       log.info({ set, plan: id, steps: steps.length }, "applied a set");
       const reasons = await whyUnconfirmed(changes);
       const unconfirmed =
@@ -123,8 +129,8 @@ export class Sets {
           : reasons.map(() => `peers may keep their access: ${gatewayReason}`);
       return { ...plan, ...(unconfirmed.length > 0 && { unconfirmed }) };
     };
-    return this.#counted(() => {
-      const declared = planner.define(request, rights.tenant);
+    return this.#counted(async () => {
+      const declared = await planner.define(request, rights.tenant);
       return lock.run((turn) =>
         writer.withinQuotas(growthOf(rights.tenant, declared.members), () => apply(turn, declared)),
       );
@@ -135,30 +141,30 @@ export class Sets {
   release(name: string, tenant?: string): Promise<void> {
     return this.#counted(() =>
       this.#options.lock.run(async ({ store }) => {
-        const set = (await readSets(store)).get(name);
+        const set = (await this.#options.records.read()).get(name);
         if (!set || !isVisible(name, tenant))
           throw new FabricError("SET_NOT_FOUND", `remove set "${name}": no such set; see \`heddle set ls\``);
         assertNotOfOperator(name, set, tenant);
-        await store.txn({ success: setWrites(name) });
+        await this.#options.records.write(store, new Map([[name, undefined]]));
       }),
     );
   }
 
   /** @throws SET_LIMIT */
   import(name: string, keyPrefix: string, rights: Rights): Promise<ImportedSet> {
-    const { planner, store } = this.#options;
+    const { planner, records } = this.#options;
     return this.#counted(async () => {
-      const { set } = planner.define({ declaration: { set: name } }, rights.tenant);
-      return planner.import(set, keyPrefix, ownersIn(await readSets(store)), rights);
+      const { set } = await planner.define({ declaration: { set: name } }, rights.tenant);
+      return planner.import(set, keyPrefix, ownersIn(await records.read()), rights);
     });
   }
 
   async #plan(request: SetRequest, rights: Rights, access: "read" | "write", given?: Declared) {
-    const { planner, store, registry } = this.#options;
-    const declared = given ?? planner.define(request, rights.tenant);
+    const { planner, records, registry } = this.#options;
+    const declared = given ?? (await planner.define(request, rights.tenant));
     const { set, members } = declared;
     await registry.barrier();
-    const sets = await readSets(store);
+    const sets = await records.read();
     assertNotOfOperator(set, sets.get(set), rights.tenant);
     // The sets of a tenant count towards its quota instead.
     const siblings = [...sets.keys()].filter(
@@ -181,7 +187,7 @@ export class Sets {
       drawn,
       setsOfTenant: sets.has(set) ? undefined : siblings.length,
     };
-    return { ...(await planner.plan(declared, context)), sets, members, leaving };
+    return { ...(await planner.plan(declared, context)), sets, ownerOf: context.ownerOf, members, leaving };
   }
 
   async #counted<T>(task: () => Promise<T>): Promise<T> {
@@ -238,15 +244,18 @@ function ownersIn(sets: ReadonlyMap<string, StoredSet>) {
   return (member: Pick<SetMember, "section" | "name">) => owners.get(idOf(member));
 }
 
-/** Returns the writes that take the members out of all other sets. */
-function adoptions(set: string, members: readonly SetMember[], sets: ReadonlyMap<string, StoredSet>) {
-  return [...sets].flatMap(([name, other]) => {
-    const kept = {
-      ...other,
-      members: without(other.members, members),
-      ...(other.leaving && { leaving: without(other.leaving, members) }),
-    };
-    return name === set || ownedBy(kept).length === ownedBy(other).length ? [] : setWrites(name, kept);
+/** Returns the other sets that lose members, as they are without them. */
+function adoptions(
+  set: string,
+  members: readonly SetMember[],
+  sets: ReadonlyMap<string, StoredSet>,
+  ownerOf: OwnerOf,
+): (readonly [name: string, kept: SetRecord])[] {
+  return [...Map.groupBy(members, (member) => ownerOf(member)?.set ?? set)].flatMap(([name, taken]) => {
+    const other = sets.get(name);
+    if (!other || name === set) return [];
+    const leaving = other.leaving && { leaving: without(other.leaving, taken) };
+    return [[name, { ...other, members: without(other.members, taken), ...leaving }]];
   });
 }
 

@@ -1,6 +1,5 @@
 /** User data as entries that can be compared, whether they come from a backup or from the registry. Pure. */
 import { isDeepStrictEqual } from "node:util";
-import { parseJson } from "../../base/text/index.ts";
 import { type KubernetesPolicy, plainPolicy } from "../../policy/index.ts";
 import {
   decodeCheck,
@@ -11,8 +10,9 @@ import {
   encodeNode,
   encodeService,
 } from "../codec.ts";
+import { declaredSetsIn } from "../declared-sets.ts";
 import { decodeRule, type HistoryRule } from "../history/history-model.ts";
-import { declaredSetsPrefix, parseKey } from "../keys.ts";
+import { parseKey } from "../keys.ts";
 import { decodeKv } from "../kv/kv-codec.ts";
 import type { CheckRecord, Indexes, KvRecord, NodeRecord, QueryRecord, ServiceRecord } from "../model.ts";
 import { decodeNetworkPolicy } from "../policy/network-policy-codec.ts";
@@ -81,15 +81,14 @@ export function isSameEntry<K extends EntryKind>(a: UserEntry<K>, b: UserEntry<K
 
 /** Leaves out the records that are no user data, or cannot be read. */
 export function entriesIn(records: readonly SnapshotRecord[]): readonly UserEntry[] {
-  return records.flatMap((record) => decode(record) ?? []);
+  const sets = [...declaredSetsIn(records)].map(([name, { members, leaving = [] }]) =>
+    userEntry("set", { name, members: members.concat(leaving) }),
+  );
+  return [...records.flatMap((record) => decode(record) ?? []), ...sets];
 }
 
 function decode({ key, value }: SnapshotRecord): UserEntry | undefined {
   const entry = <K extends EntryKind>(kind: K, data: Data[K] | undefined) => data && userEntry(kind, data);
-  if (key.startsWith(declaredSetsPrefix)) {
-    const { members = [], leaving = [] } = Object(parseJson(value));
-    return entry("set", { name: key.slice(declaredSetsPrefix.length), members: members.concat(leaving) });
-  }
   const parts = parseKey(key);
   if (parts?.kind === "kv") return entry("key", decodeKv(parts.key, value));
   if (parts?.kind === "historyRule") return entry("history rule", decodeRule(value));

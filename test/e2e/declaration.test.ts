@@ -216,3 +216,13 @@ test("a declared policy filters, and a network in use is refused in the plan", a
 
 // The addresses of the two containers are in quarantine for 30 s, and the removal is refused until then.
 test("a set whose network was in use can be removed after the quarantine, and leaves nothing", removeSet);
+
+test("a set above the size of an ordinary request is applied through an agent, and removed", async () => {
+  const text = "v".repeat(2000);
+  const keys = Object.fromEntries(Array.from({ length: 700 }, (_, at) => [`large/k${at}`, text]));
+  const file = save("large.json", JSON.stringify({ set: "large", keys }));
+  expect(heddle("apply", file).stdout).toContain("set large: 700 created");
+  expect(heddle("plan", file).stdout).toContain("set large: nothing to do, 700 unchanged");
+  expect(await value("large/k699")).toBe(text);
+  expect(heddle("set", "rm", "large", "--yes").stdout).toContain("set large: 700 removed");
+});

@@ -20,7 +20,8 @@ export const apiCodes = {
   API_HOST_REFUSED: { http: 403 },
   /**
    * The server has the maximum number of event streams open (`limits.event-streams`), or of streams of the log and the
-   * metrics (`agentStreamsMax`). A process also records only one profile of each kind at a time.
+   * metrics (`agentStreamsMax`). A process also records only one profile of each kind at a time, and reads only
+   * `longBodiesMax` large declarations at a time.
    * Fix: Close some streams, wait for the recording to end, or use another server.
    */
   API_LIMIT: { http: 429 },

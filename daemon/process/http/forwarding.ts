@@ -32,7 +32,7 @@ export function forwardTo(client: ControlClient, ownToken = () => ""): ApiHandle
   return async (request) => {
     const { method, target, body, upload, wantsStream = false } = request;
     const headers = headersOf(request, ownToken());
-    const needsStream = isStreamed(request);
+    const needsStream = upload !== undefined || isStreamed(request);
     const batched =
       !needsStream &&
       client.http.inBatch({ method, target, headers, body, takesStream: wantsStream, client: request });

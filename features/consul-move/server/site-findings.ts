@@ -1,7 +1,7 @@
 /** The obstacles and losses that concern the hosts and the site as a whole. */
 import * as z from "zod";
-import { formatDuration, parseJson, shellWord, someOf } from "../../../base/text/index.ts";
-import { declaredSetsPrefix } from "../../../registry/index.ts";
+import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
+import { declaredSetsIn, declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
 import type { Findings, Stage } from "../messages.ts";
 import { memberStatus, readMembers } from "./consul-members.ts";
@@ -9,7 +9,6 @@ import type { Sides } from "./importer.ts";
 import { type Survey, withoutOption } from "./site-hosts.ts";
 import { siteLosses } from "./site-losses.ts";
 
-const setShape = z.object({ members: z.array(z.object({ section: z.string() })) });
 const copiedSections = ["keys", "queries", "services"];
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
@@ -76,11 +75,11 @@ export function obstaclesToFinish({ reports, silent }: Survey): string[] {
 /** The servers restore the members of a set, which would replace the values that came from Consul. */
 async function setsWithConsulsData(store: Sides["store"]): Promise<string[]> {
   const { items } = await store.range(declaredSetsPrefix);
-  return items.flatMap(({ key, value }) => {
-    const sections = setShape.parse(parseJson(value)).members.map(({ section }) => section);
+  return [...declaredSetsIn(items)].flatMap(([name, { members }]) => {
+    const sections = members.map(({ section }) => section);
     const shared = copiedSections.filter((section) => sections.includes(section));
     if (shared.length === 0) return [];
-    return `set ${key.slice(declaredSetsPrefix.length)} declares ${shared.join(" and ")}, for which Consul is the authority; take them out of its file until the switch, or run \`heddle set rm\` if it has nothing else`;
+    return `set ${name} declares ${shared.join(" and ")}, for which Consul is the authority; take them out of its file until the switch, or run \`heddle set rm\` if it has nothing else`;
   });
 }
 

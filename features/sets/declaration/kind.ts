@@ -9,7 +9,7 @@ import type { ServerBackends } from "../../../api/index.ts";
 import { decodeFile, oneValue } from "../../../base/files/index.ts";
 import type { BgpPeerStore } from "../../../bgp/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
-import type { Rights } from "../../../registry/index.ts";
+import type { Rights, Topic } from "../../../registry/index.ts";
 import type { PeerDirectory } from "../../peers/server/directory.ts";
 import type { StoredPolicies } from "../../policy/server/stored-policies.ts";
 import type { RouteDirectory } from "../../routes/server/directory.ts";
@@ -27,6 +27,8 @@ export interface DeclarationHost
   readonly tenants: () => Promise<TenantDirectory>;
   /** The server's `limits.networks`, if it is set. */
   readonly networksMax?: number | undefined;
+  /** False while the store may get only what the previous release reads. */
+  isUpgraded(): boolean;
   /** @throws IPAM_NETWORK_INVALID if a pool overlaps the addresses of services */
   assertNoServiceRange(network: NetworkRecord): void;
 }
@@ -48,6 +50,8 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   ): { readonly name: string; readonly spec: Spec; readonly source?: Source };
   /** Returns what the fabric has now, by name. */
   read(): Promise<Pick<ReadonlyMap<string, Spec>, "get" | "keys">>;
+  /** Returns a topic of the registry that changes whenever the member may have. Without one, any write may have changed it. */
+  topic?(spec: Spec): Topic;
   /** The token needs its right on each. Default: `operator`. */
   subjects?(spec: Spec): readonly Subject[];
   /** Returns the form that plans compare and show. Default: the spec without its name. */
@@ -70,6 +74,12 @@ export interface Kind<Entry = unknown, Spec extends object = object> {
   /** Creates many members faster than `put`. It calls `beforeWrite` before each write, and stops if that throws. */
   createAll?(specs: readonly Spec[], beforeWrite: () => void): Promise<unknown>;
   remove(spec: Spec): Promise<unknown>;
+  /** Writes or removes up to `max` members in one transaction. */
+  readonly batch?: {
+    readonly max: number;
+    put(specs: readonly Spec[]): Promise<unknown>;
+    remove(specs: readonly Spec[]): Promise<unknown>;
+  };
   /** After an apply has changed or removed these members, returns why that is not in force yet, one sentence per cause. */
   unconfirmed?(before: readonly Spec[]): Promise<readonly string[]>;
   /** Returns the entry for `--import`; undefined for what is temporary or cannot be declared. Default: the spec. */

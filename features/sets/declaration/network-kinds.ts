@@ -116,6 +116,7 @@ export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, Kuber
         nameOf,
       );
     },
+    topic: () => ({ kind: "networkPolicies" }),
     show: ({ metadata: { annotations }, spec }) => ({ annotations, ...spec }),
     async check(spec, after) {
       assertNetworksExist([spec], await after<Network>("networks"));

@@ -6,15 +6,16 @@
  * - Nothing about a member is returned before the token's right on it was checked.
  * - No secret is in a step, in an error or in the ID of a plan, which would let its reader test guesses.
  *
- * Cost: one read per kind that the set has, and linear in its members.
+ * Cost: one read per kind that the set has, and linear in its members. Other requests run after each `membersPerTurn`.
  */
 import { hash } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { hiddenName } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { checkBounded } from "../../../base/files/index.ts";
 import { plainPolicy } from "../../../policy/index.ts";
-import type { Rights } from "../../../registry/index.ts";
+import type { Rights, Topic } from "../../../registry/index.ts";
 import { setLimits } from "../limits.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
 import type { DeclarationHost, Kind } from "./kind.ts";
@@ -26,6 +27,8 @@ import { declarationShape, type Section } from "./schema.ts";
 import { assertEntryCounts, assertSetSize, kibibytes, type SizedMember } from "./set-size.ts";
 import { tenantKind } from "./tenant-kind.ts";
 import { assertDeclarationOfTenant, isSetOfTenant, TenantSetRules } from "./tenant-set-rules.ts";
+
+const membersPerTurn = 1000;
 
 /** Returns the set that has a member, with its stored form. */
 export type OwnerOf = (
@@ -61,7 +64,10 @@ export class Planner {
   }
 
   /** @throws SET_INVALID, SET_LIMIT, and the errors of the single commands; `details.at` is the place of the entry */
-  define({ declaration, files = {} }: Pick<SetRequest, "declaration" | "files">, tenant?: string): Declared {
+  async define(
+    { declaration, files = {} }: Pick<SetRequest, "declaration" | "files">,
+    tenant?: string,
+  ): Promise<Declared> {
     const invalid = (why: string) => new FabricError("SET_INVALID", why);
     assertEntryCounts(declaration, this.#host.networksMax);
     const { data, issues } = checkBounded(declarationShape, declaration);
@@ -81,6 +87,7 @@ export class Planner {
       const names = new Set<string>();
       const entries = data[section] ?? [];
       for (const [key, value] of Object.entries(entries)) {
+        if (places.size % membersPerTurn === membersPerTurn - 1) await setImmediate();
         const at = [section, Array.isArray(entries) ? Number(key) : key];
         try {
           const member = {
@@ -97,7 +104,7 @@ export class Planner {
         }
       }
     }
-    assertSetSize(data.set, sized);
+    assertSetSize(data.set, sized, this.#host.isUpgraded());
     return { set: data.set, members: [...places.keys()], places };
   }
 
@@ -106,6 +113,7 @@ export class Planner {
     const read = this.#reader();
     const changes: SetChange[] = [];
     for (const [index, member] of [...members, ...leaving].entries()) {
+      if (index % membersPerTurn === membersPerTurn - 1) await setImmediate();
       const kind = this.#kinds[member.section];
       const before = asJson((await read(member.section)).get(member.name));
       if (index < members.length)
@@ -113,6 +121,10 @@ export class Planner {
       else if (before) changes.push({ member, kind, before, action: "remove" });
     }
     return changes;
+  }
+
+  topicOf({ section, spec }: SetMember): Topic | undefined {
+    return this.#kinds[section].topic?.(spec);
   }
 
   /** Returns undefined unless the token is a tenant's. @throws TENANT_NOT_FOUND */
@@ -266,6 +278,7 @@ export class Planner {
     const scope = await this.scopeOf(rights);
     let leftOut = 0;
     let bytes = 0;
+    const bytesMax = this.#host.isUpgraded() ? setLimits.setBytesMax : setLimits.setEntriesBytesMax;
     for (const [section, kind] of this.#sections()) {
       const now = await kind.read();
       const entries: unknown[] = [];
@@ -288,10 +301,10 @@ export class Planner {
         }
         entries.push(entry);
         bytes += bytesOf({ section, name, spec }) + 1;
-        if (bytes > setLimits.setBytesMax)
+        if (bytes > bytesMax)
           throw new FabricError(
             "SET_LIMIT",
-            `import set "${set}": it would take more than the ${kibibytes(setLimits.setBytesMax)} that a set holds; select keys with --prefix`,
+            `import set "${set}": it would take more than the ${kibibytes(bytesMax)} that a set holds; select keys with --prefix`,
           );
       }
       if (entries.length > 0)
@@ -316,6 +329,7 @@ function isWritten({ action }: SetChange): boolean {
 
 function actionOf(kind: Kind, before: object | undefined, after: object): SetChange["action"] {
   if (!before) return "create";
+  if (isDeepStrictEqual(before, after)) return "keep";
   if (isDeepStrictEqual(shownOf(kind, before), shownOf(kind, after))) return "keep";
   return kind.replaces?.(before, after) ? "replace" : "change";
 }

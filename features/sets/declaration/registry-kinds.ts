@@ -36,6 +36,10 @@ export function keyKind(host: DeclarationHost): Kind<Entry<"keys">, Key> {
     if ("base64" in value) return Buffer.from(value.base64, "base64");
     return "file" in value ? read(value.file) : Buffer.from(secretOf(value.secretFile, read));
   };
+  // Flags belong to the programs that use the key.
+  const flagsOf = (name: string) => registry.kv(name)?.flags ?? 0n;
+  const operationOf = (verb: "set" | "delete", key: string, value: Key["value"]) =>
+    ({ kind: "kv", verb, key, value: bytesOf(value), flags: flagsOf(key), index: 0, session: "" }) as const;
   return {
     title: "key",
     secret: { field: "value", isAlways: false },
@@ -54,15 +58,33 @@ export function keyKind(host: DeclarationHost): Kind<Entry<"keys">, Key> {
       keys: () => new Set(registry.kvKeys("")).keys(),
     }),
     subjects: ({ name }) => [["key", name]],
-    // Flags belong to the programs that use the key.
-    put: ({ name, value }) => writer.kvPut(name, bytesOf(value), { flags: registry.kv(name)?.flags ?? 0n }),
+    topic: ({ name }) => ({ kind: "kv", key: name }),
+    put: ({ name, value }) => writer.kvPut(name, bytesOf(value), { flags: flagsOf(name) }),
     remove: ({ name }) => writer.kvDelete(name),
+    batch: {
+      max: registryLimits.txnOperationsMax,
+      put: (specs) =>
+        runTxn(
+          writer,
+          specs.map(({ name, value }) => operationOf("set", name, value)),
+        ),
+      remove: (specs) =>
+        runTxn(
+          writer,
+          specs.map(({ name }) => operationOf("delete", name, "")),
+        ),
+    },
     declare({ name, value }, source) {
       const { session, lease } = registry.kv(name) ?? {};
       // The schema refuses this name.
       return session || lease || name === "__proto__" ? undefined : [name, source ?? value];
     },
   };
+}
+
+async function runTxn(writer: DeclarationHost["writer"], operations: readonly TxnOperation[]): Promise<void> {
+  const [error] = operations.length === 0 ? [] : (await writer.txn(operations)).errors;
+  if (error) throw new FabricError("REGISTRY_INVALID", error.what);
 }
 
 export type Service = Entry<"services"> & { readonly node: string; readonly id: string };
@@ -93,9 +115,33 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
       meta: { [createdNodeMeta]: "true" },
       taggedAddresses: {},
     });
-  const run = async (...operations: readonly TxnOperation[]) => {
-    const [error] = (await writer.txn(operations)).errors;
-    if (error) throw new FabricError("REGISTRY_INVALID", error.what);
+  const putAll = (specs: readonly Service[]) => {
+    const missing = new Set(specs.flatMap(({ node }) => (registry.node(node) ? [] : node)));
+    return runTxn(writer, [
+      ...[...missing].map((name) => ({ kind: "node", verb: "cas", index: 0, record: nodeOf(name) }) as const),
+      ...specs.map(
+        (spec) => ({ kind: "service", verb: "set", index: 0, record: serviceRecordOf(spec) }) as const,
+      ),
+    ]);
+  };
+  const removeAll = (specs: readonly Service[]) => {
+    const operations = [...Map.groupBy(specs, ({ node }) => node)].flatMap(([name, own]): TxnOperation[] => {
+      const node = registry.node(name);
+      const records = own.flatMap(({ id }) => registry.serviceOfNode(name, id) ?? []);
+      const areLast =
+        registry.servicesOfNode(name).length === records.length &&
+        registry.checksOfNode(name, "").length === 0;
+      if (areLast && node?.meta[createdNodeMeta])
+        return [{ kind: "node", verb: "delete", index: 0, record: node }];
+      return records.map((record) => ({ kind: "service", verb: "delete", index: 0, record }));
+    });
+    return runTxn(writer, operations);
+  };
+  const current = (name: string, id: string) => {
+    const node = registry.node(name);
+    // The service `consul` of a server is generated, and not found here.
+    const service = node && !node.fabric ? registry.serviceOfNode(name, id) : undefined;
+    return node && service && specOf({ ...service, address: service.address || addressOfNode(node) });
   };
   return {
     title: "service",
@@ -104,14 +150,23 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
       return { name: nameOf(spec), spec };
     },
     async read() {
-      const specs = registry.nodes().flatMap((node) =>
-        (node.fabric ? [] : registry.servicesOfNode(node.name))
-          // The service `consul` of a server is generated, not stored.
-          .filter(({ id }) => registry.serviceOfNode(node.name, id))
-          .map((service) => specOf({ ...service, address: service.address || addressOfNode(node) })),
-      );
-      return byName(specs, nameOf);
+      const listed = () =>
+        registry
+          .nodes()
+          .flatMap(({ name }) => registry.servicesOfNode(name).flatMap(({ id }) => current(name, id) ?? []));
+      return {
+        get(name) {
+          // An ID may have a slash, and so may the name of a node.
+          for (let at = name.indexOf("/"); at >= 0; at = name.indexOf("/", at + 1)) {
+            const spec = current(name.slice(0, at), name.slice(at + 1));
+            if (spec) return spec;
+          }
+          return undefined;
+        },
+        keys: () => byName(listed(), nameOf).keys(),
+      };
     },
+    topic: ({ name }) => ({ kind: "service", name }),
     subjects: ({ name, node }) => [
       ["service", name],
       ["node", catalogNodeName(registry, node)],
@@ -124,20 +179,10 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
         `declare service "${name}": node "${node}" belongs to the fabric; name another node, or omit it`,
       );
     },
-    put(spec) {
-      const service = { kind: "service", verb: "set", index: 0, record: serviceRecordOf(spec) } as const;
-      if (registry.node(spec.node)) return run(service);
-      return run({ kind: "node", verb: "cas", index: 0, record: nodeOf(spec.node) }, service);
-    },
-    remove({ node: name, id }) {
-      const node = registry.node(name);
-      const record = registry.serviceOfNode(name, id);
-      const isLast =
-        registry.servicesOfNode(name).length === 1 && registry.checksOfNode(name, "").length === 0;
-      if (isLast && node?.meta[createdNodeMeta])
-        return run({ kind: "node", verb: "delete", index: 0, record: node });
-      return record ? run({ kind: "service", verb: "delete", index: 0, record }) : Promise.resolve();
-    },
+    put: (spec) => putAll([spec]),
+    remove: (spec) => removeAll([spec]),
+    // Each service may need its node too.
+    batch: { max: registryLimits.txnOperationsMax / 2, put: putAll, remove: removeAll },
     declare(spec) {
       const { kind, ports } = registry.serviceOfNode(spec.node, spec.id) ?? {};
       return kind || ports?.length || spec.address === "" ? undefined : spec;
@@ -175,6 +220,7 @@ export function queryKind({ registry, writer }: DeclarationHost): Kind<Entry<"qu
       return byName(named.map(specOf), ({ name }) => name.toLowerCase());
     },
     subjects: ({ name }) => [["query", name]],
+    topic: () => ({ kind: "queries" }),
     put(spec) {
       const id = registry.queryNamed(spec.name)?.id;
       return id ? writer.updateQuery(id, recordOf(spec)) : writer.createQuery(recordOf(spec));

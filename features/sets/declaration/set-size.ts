@@ -1,6 +1,6 @@
 /**
- * Refuses a set that the store cannot hold, and explains its size by the entries of the file. The store holds a set as one
- * record, in which each member has its section, its name twice and its defaults.
+ * Refuses a set that the store cannot hold, and explains its size by the entries of the file. A stored member
+ * has its section, its name twice and its defaults.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, formatNumber } from "../../../base/text/index.ts";
@@ -37,10 +37,13 @@ export function assertEntryCounts(
     ["routes", [routeLimits.routesMax, "join neighbouring ranges"]],
     ["queries", [registryLimits.queriesMax, "remove some"]],
   ] as const);
-  const ofSet = [Math.floor(setLimits.setBytesMax / memberBytesMin), `move entries ${splitAdvice}`] as const;
+  const ofSet = (section: string) => {
+    const bytesMax = section === "keys" ? setLimits.setBytesMax : setLimits.setEntriesBytesMax;
+    return [Math.floor(bytesMax / memberBytesMin), `move entries ${splitAdvice}`] as const;
+  };
   for (const [section, entries] of Object.entries(declaration)) {
     const length = typeof entries === "object" ? Object.keys(entries ?? {}).length : 0;
-    const [max, fix] = ofFabric.get(section) ?? ofSet;
+    const [max, fix] = ofFabric.get(section) ?? ofSet(section);
     if (length <= max) continue;
     const holder = ofFabric.has(section) ? `the ${formatNumber(max)} that a fabric holds` : "a set holds";
     throw new FabricError(
@@ -52,27 +55,41 @@ export function assertEntryCounts(
 }
 
 /** @throws SET_LIMIT, with the place of the first entry that does not fit */
-export function assertSetSize(set: string, members: readonly SizedMember[]): void {
-  const { setBytesMax } = setLimits;
+export function assertSetSize(set: string, members: readonly SizedMember[], isUpgraded: boolean): void {
+  const { setBytesMax, setEntriesBytesMax } = setLimits;
+  const large = members.find(({ bytes }) => bytes + 2 > setEntriesBytesMax);
+  if (large) {
+    const { title, bytes, at } = large;
+    throw new FabricError(
+      "SET_LIMIT",
+      `declare ${title}: stored as JSON it takes ${kibibytes(bytes)}, and an entry of a set may take ${kibibytes(setEntriesBytesMax)}; ${at[0] === "keys" ? keyAdvice : "shorten it"}`,
+      { details: { at } },
+    );
+  }
+  const others = members.filter(({ at }) => at[0] !== "keys");
+  assertFitting(set, others, setEntriesBytesMax, " apart from keys");
+  assertFitting(set, members, setBytesMax, "");
+  if (!isUpgraded) assertFitting(set, members, setEntriesBytesMax, " until `heddle upgrade finish`");
+}
+
+function assertFitting(
+  set: string,
+  members: readonly SizedMember[],
+  bytesMax: number,
+  condition: string,
+): void {
   // The brackets of the list, and a comma between members.
   let total = 1;
-  let fitting = 0;
-  for (const { title, bytes, at } of members) {
-    if (bytes + 2 > setBytesMax)
-      throw new FabricError(
-        "SET_LIMIT",
-        `declare ${title}: stored as JSON it takes ${kibibytes(bytes)}, and a whole set holds ${kibibytes(setBytesMax)}; ${at[0] === "keys" ? keyAdvice : "shorten it"}`,
-        { details: { at } },
-      );
+  const fitting = members.findIndex(({ bytes }) => {
     total += bytes + 1;
-    if (total <= setBytesMax) fitting++;
-  }
+    return total > bytesMax;
+  });
   const first = members[fitting];
   if (!first) return;
   throw new FabricError(
     "SET_LIMIT",
     `declare ${first.title}: set "${set}" is full after ${formatNumber(fitting)} of its ${count(members.length, "entry")}, ` +
-      `because it holds ${kibibytes(setBytesMax)}, and storing an entry adds about 60 bytes and its name again; ` +
+      `because it holds ${kibibytes(bytesMax)}${condition}, and storing an entry adds about 60 bytes and its name again; ` +
       `move this entry and ${formatNumber(members.length - fitting - 1)} more ${splitAdvice}`,
     { details: { at: first.at } },
   );

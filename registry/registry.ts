@@ -378,7 +378,7 @@ export class Registry implements RegistryReads {
   #load(items: readonly StoreItem[], revision: number, until: number): void {
     const first = this.#freshness.revision === 0;
     const missing = new Set(this.#state.storedKeys());
-    for (const { key } of items) missing.delete(key);
+    if (missing.size > 0) for (const { key } of items) missing.delete(key);
     this.#state.markEnding(missing);
     for (const item of items) this.#state.put(item);
     for (const key of missing) this.#state.delete(key, revision);

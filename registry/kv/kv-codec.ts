@@ -45,6 +45,9 @@ export function encodeKv(record: Omit<KvRecord, "key">): Uint8Array {
 export function decodeKv(key: string, bytes: Uint8Array): KvRecord | undefined {
   const version = bytes[0];
   if (bytes.length < headerBytes || (version !== plain && version !== timed)) return undefined;
+  // Most keys have no flags, lock or TTL, and a start decodes all of them.
+  if (version === plain && hasEmptyHeader(bytes))
+    return { key, value: bytes.subarray(headerBytes), flags: 0n, lockIndex: 0 };
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const timeAt = headerBytes + view.getUint8(17);
   const lockIndex = Number(view.getBigUint64(9));
@@ -55,6 +58,11 @@ export function decodeKv(key: string, bytes: Uint8Array): KvRecord | undefined {
   const record = { key, value: bytes.subarray(end), flags: view.getBigUint64(1), lockIndex, ...fields };
   if (timeAt === headerBytes) return record;
   return { ...record, session: decoder.decode(bytes.subarray(headerBytes, timeAt)) };
+}
+
+function hasEmptyHeader(bytes: Uint8Array): boolean {
+  for (let at = 1; at < headerBytes; at++) if (bytes[at] !== 0) return false;
+  return true;
 }
 
 function decodeTime(bytes: Uint8Array, view: DataView, at: number) {

@@ -14,9 +14,10 @@ import { pathToFileURL } from "node:url";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { assertKnownFormat, formatAt, levelIn, levelKey } from "../level.ts";
+import { readPages } from "./item-pages.ts";
 import { compact, createItems } from "./layout.ts";
 import { applicationId, markerSchema } from "./move-marker.ts";
-import type { Changes, DiskOptions, Durability, ItemRow, LeaseRow, Opened } from "./protocol.ts";
+import type { Changes, DiskOptions, Durability, ItemPage, LeaseRow, Opened } from "./protocol.ts";
 
 /** The `user_version` of a file without a level. 2 is taken by move-marker.ts. */
 const schemaVersion = 1;
@@ -105,12 +106,8 @@ export class Database {
     return { id, revision, leases: leases as unknown as LeaseRow[], durability: this.durability() };
   }
 
-  items(): Iterable<ItemRow> {
-    const statement = this.#db.prepare(
-      `SELECT key, value, create_revision AS createRevision, mod_revision AS modRevision, version, lease
-       FROM items ORDER BY key`,
-    );
-    return statement.iterate() as unknown as Iterable<ItemRow>;
+  pages(): Iterable<ItemPage> {
+    return readPages(this.#db);
   }
 
   commit(changes: Changes): void {

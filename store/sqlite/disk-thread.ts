@@ -9,10 +9,8 @@ import { shrinkHeap } from "../../base/memory/index.ts";
 import type { Database } from "./database.ts";
 import { describeFailure, isUndone } from "./disk-failure.ts";
 import { KeptDatabase } from "./kept-database.ts";
-import type { DiskOptions, DiskReply, DiskRequest, ItemRow } from "./protocol.ts";
+import type { DiskOptions, DiskReply, DiskRequest } from "./protocol.ts";
 
-/** Rows per message while loading; limits the amount that is copied at once. */
-const loadRowsMax = 250;
 /** The thread returns the garbage of its start once, when the process no longer waits for it. Its heap is always small. */
 const shrinkAfterMs = 3000;
 
@@ -83,12 +81,6 @@ function serve(options: DiskOptions, send: (reply: DiskReply) => void): void {
 }
 
 function load(database: Database, send: (reply: DiskReply) => void): void {
-  let rows: ItemRow[] = [];
-  for (const row of database.items()) {
-    if (rows.push(row) < loadRowsMax) continue;
-    send({ kind: "rows", rows });
-    rows = [];
-  }
-  send({ kind: "rows", rows });
+  for (const page of database.pages()) send({ kind: "page", page });
   send({ kind: "opened", opened: database.head() });
 }

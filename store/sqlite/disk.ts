@@ -8,14 +8,16 @@ import { Worker } from "node:worker_threads";
 import { detach } from "../../base/defects/index.ts";
 import { FabricError, faultOfMessage } from "../../base/errors/index.ts";
 import { announceRestoration, ownFile } from "../../base/files/index.ts";
+import type { StoreItem } from "../store.ts";
 import type { CommitOutcome, Disk } from "./group-commit.ts";
+import { itemsOf } from "./item-pages.ts";
 import type { MoveMarker } from "./move-marker.ts";
-import type { Changes, DiskOptions, DiskReply, DiskRequest, ItemRow, Opened } from "./protocol.ts";
+import type { Changes, DiskOptions, DiskReply, DiskRequest, Opened } from "./protocol.ts";
 
 export interface OpenedDisk {
   readonly disk: WorkerDisk;
   readonly opened: Opened;
-  readonly rows: readonly ItemRow[];
+  readonly items: readonly StoreItem[];
 }
 
 /** Threads that wait for their file. */
@@ -69,13 +71,13 @@ export class WorkerDisk implements Disk {
   /** @throws STORE_LOCKED, STORE_CORRUPT, STORE_SCHEMA_NEWER, STORE_UNAVAILABLE */
   static async open(options: DiskOptions): Promise<OpenedDisk> {
     const disk = new WorkerDisk(options);
-    const rows: ItemRow[] = [];
+    const items: StoreItem[] = [];
     const reply = await disk.#wait((message) => {
-      if (message.kind !== "rows") return true;
-      for (const row of message.rows) rows.push(row);
+      if (message.kind !== "page") return true;
+      items.push(...itemsOf(message.page));
       return false;
     });
-    if (reply.kind === "opened") return { disk, opened: reply.opened, rows };
+    if (reply.kind === "opened") return { disk, opened: reply.opened, items };
     throw disk.#failure(reply);
   }
 

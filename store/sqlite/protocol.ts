@@ -13,6 +13,13 @@ export interface ItemRow {
   readonly lease: string | null;
 }
 
+/** Items in the form of item-pages.ts. */
+export interface ItemPage {
+  readonly rows: string;
+  readonly short: Uint8Array;
+  readonly long: readonly Uint8Array[];
+}
+
 export interface LeaseRow {
   readonly id: string;
   readonly ttlMs: number;
@@ -63,7 +70,7 @@ export type DiskRequest =
   | { readonly kind: "close" };
 
 export type DiskReply =
-  | { readonly kind: "rows"; readonly rows: readonly ItemRow[] }
+  | { readonly kind: "page"; readonly page: ItemPage }
   | { readonly kind: "opened"; readonly opened: Opened }
   | { readonly kind: "committed" }
   /** Not a reply: the file was gone, and was written again unless there is an error. */

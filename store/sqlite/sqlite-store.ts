@@ -19,7 +19,7 @@ import type { Store } from "../store.ts";
 import { type OpenedDisk, WorkerDisk } from "./disk.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { MoveMarker } from "./move-marker.ts";
-import type { Durability, ItemRow } from "./protocol.ts";
+import type { Durability } from "./protocol.ts";
 
 export class SqliteStore extends StateStore {
   readonly id: string;
@@ -32,8 +32,8 @@ export class SqliteStore extends StateStore {
   #isHeld = false;
   #isRetired = false;
 
-  private constructor({ disk, opened, rows }: OpenedDisk, options: StoreOptions) {
-    const restored = restoreState(opened.revision, opened.leases, rows.map(itemOf));
+  private constructor({ disk, opened, items }: OpenedDisk, options: StoreOptions) {
+    const restored = restoreState(opened.revision, opened.leases, items);
     super(options, restored);
     this.id = opened.id;
     this.durability = opened.durability;
@@ -137,8 +137,4 @@ export class SqliteStore extends StateStore {
     await this.#group.settled();
     await this.#disk.close();
   }
-}
-
-function itemOf({ lease, ...item }: ItemRow) {
-  return lease === null ? item : { ...item, lease };
 }

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
@@ -118,6 +118,24 @@ describe("registering", () => {
     expect(deltas).toEqual([]);
     expect((await store.range("")).items).toEqual([]);
   });
+});
+
+test("checks that change at once share writes of the journal, and a registration waits for one of them", async () => {
+  const store = new MemoryStore();
+  const { state } = await open(store);
+  const ids = Array.from({ length: 300 }, (_, at) => `c${at}`);
+  for (const name of ids) await state.registerCheck({ name, probe: { kind: "ttl", ttlMs: 1000 } });
+  const writes = vi.spyOn(store, "txn");
+  for (const id of ids) {
+    state.setStatus(id, "passing", "");
+    state.renewTtl(id);
+  }
+  await state.registerService({ name: "late" });
+  expect(writes.mock.calls.length).toBeLessThanOrEqual(4);
+  const saved = async () =>
+    (await open(store)).state.checks().filter(({ record }) => record.status === "passing");
+  await expect.poll(saved).toHaveLength(300);
+  expect(writes.mock.calls.length).toBeLessThan(10);
 });
 
 describe("a slow journal", () => {

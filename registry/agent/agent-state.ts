@@ -64,6 +64,9 @@ export interface AgentStateOptions {
 /** Returns the tenant whose share of the node's limits a service uses. */
 type TenantOf = (service: ServiceRecord) => string | undefined;
 
+/** Fits into one transaction of the store. */
+const checksPerWriteMax = 64;
+
 export class AgentState {
   readonly node: string;
   readonly #limits: AgentLimits;
@@ -74,7 +77,8 @@ export class AgentState {
   readonly #listeners = new Listeners<[delta: AgentDelta]>();
   readonly #onJournalError: (error: unknown) => void;
   readonly #clock: Clock;
-  readonly #renewed = new Set<string>();
+  /** Checks whose status or TTL is newer than the journal. A write is queued while there are any. */
+  readonly #unsaved = new Set<string>();
   /** Checks in the journal whose service is unusable. They are removed when it is replaced or deregistered. */
   readonly #orphans: RegisteredCheck[] = [];
   #tenants: () => TenantOf | undefined = () => undefined;
@@ -233,33 +237,36 @@ export class AgentState {
     if (existing.record.status === status && existing.record.output === shown) return;
     const check = { ...existing, record: { ...existing.record, status, output: shown } };
     this.#apply({ checks: [check] }, []);
-    if (existing.record.status === status) return;
-    this.#queue
-      .run("", async () => {
-        const now = this.#checks.get(checkId);
-        if (now) await this.#journal.write({ checks: [now] });
-      })
-      .catch(this.#onJournalError);
+    if (existing.record.status !== status) this.#saveLater(checkId);
   }
 
-  /**
-   * Restarts the TTL of a check. The journal is written afterwards; renewals that arrive during a write share the
-   * next one.
-   */
+  /** Restarts the TTL of a check. The journal is written afterwards. */
   renewTtl(checkId: string): void {
     const existing = this.#checks.get(checkId);
     if (existing?.definition.probe.kind !== "ttl") return;
     this.#checks.set(checkId, { ...existing, ttlFromMs: this.#clock.wallMs() });
-    this.#renewed.add(checkId);
-    if (this.#renewed.size > 1) return;
+    this.#saveLater(checkId);
+  }
+
+  /** Checks that change during a write share the next one. A registration therefore waits for one write, even if all checks fail at once. */
+  #saveLater(checkId: string): void {
+    const isQueued = this.#unsaved.size > 0;
+    this.#unsaved.add(checkId);
+    if (!isQueued) this.#queueSave();
+  }
+
+  #queueSave(): void {
+    let hasStarted = false;
     this.#queue
       .run("", async () => {
-        const checks = [...this.#renewed].flatMap((id) => this.#checks.get(id) ?? []);
-        this.#renewed.clear();
-        await this.#journal.write({ checks });
+        hasStarted = true;
+        const ids = this.#unsaved.values().take(checksPerWriteMax).toArray();
+        for (const id of ids) this.#unsaved.delete(id);
+        if (this.#unsaved.size > 0) this.#queueSave();
+        await this.#journal.write({ checks: ids.flatMap((id) => this.#checks.get(id) ?? []) });
       })
       .catch((error: unknown) => {
-        this.#renewed.clear();
+        if (!hasStarted) this.#unsaved.clear();
         this.#onJournalError(error);
       });
   }

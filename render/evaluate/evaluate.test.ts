@@ -44,6 +44,21 @@ describe("evaluate()", () => {
     expect(result).toMatchObject({ kind: "rendered", files: { "": "10.0.0.1:80 10.0.0.2:80 [fd00::1]:80" } });
   });
 
+  test("reads each instance a few times, also if the module asks for every service by its name", async () => {
+    let reads = 0;
+    const names = Array.from({ length: 100 }, (_, at) => `S${at}`);
+    const counted = names.map((name) => ({
+      ...instance("1"),
+      get name() {
+        reads++;
+        return name;
+      },
+    }));
+    const render: Render = ({ service }) => `${names.flatMap((name) => service(name.toLowerCase())).length}`;
+    expect(await resultOf(render, data({ services: counted }))).toMatchObject({ files: { "": "100" } });
+    expect(reads).toBeLessThan(10 * names.length);
+  });
+
   test("names everything that is missing at once, and follows it", async () => {
     const render: Render = ({ service, key }) => `${service("web").length}${key("a")}${key("b", "default")}`;
     const first = await evaluate(render, data({}));

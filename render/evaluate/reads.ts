@@ -1,7 +1,7 @@
 /** The record of one run of a module: which data it read, and what was missing. */
 import type { Instance } from "../author.ts";
 import { type Query, queryId } from "../fabric/query.ts";
-import type { View } from "../fabric/view.ts";
+import type { InstanceItem, View } from "../fabric/view.ts";
 
 /** Instances that a service had when it last had a healthy one, by its name and options. */
 export type LastInstances = Readonly<Record<string, readonly Instance[]>>;
@@ -31,6 +31,7 @@ export class Reads {
   /** True if a view has not arrived yet. */
   isLoading = false;
   readonly #data: FabricData;
+  #byService: ReadonlyMap<string, readonly InstanceItem[]> | undefined;
 
   constructor(data: FabricData) {
     this.#data = data;
@@ -40,9 +41,14 @@ export class Reads {
   view<T>(query: Query, what: string): readonly T[] | undefined {
     this.queries.push(query);
     const { views, isCatalogPartial } = this.#data;
-    const all = query.kind === "service" && !isCatalogPartial ? views.get("services") : undefined;
-    const view = views.get(queryId(query)) ?? all;
+    const view = views.get(queryId(query));
     if (view) return [...view.values()] as unknown as readonly T[];
+    const all = views.get("services") as ReadonlyMap<string, InstanceItem> | undefined;
+    if (all && query.kind === "service" && !isCatalogPartial) {
+      // Grouped once, because a module may ask for each of thousands of services.
+      this.#byService ??= Map.groupBy(all.values(), ({ name }) => name.toLowerCase());
+      return (this.#byService.get(query.name.toLowerCase()) ?? []) as unknown as readonly T[];
+    }
     this.isLoading = true;
     this.missing.add(what);
     return undefined;

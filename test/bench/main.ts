@@ -144,7 +144,9 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   scale: {
     title: "one change for 1,000 clients, and growth to ten times the size",
-    options: { part: "wake,agent,keys,services,waiters,lock,containers,networks" },
+    options: {
+      part: "wake,agent,keys,services,waiters,lock,tokens,filter,sets,restart,checks,render,page,containers,networks",
+    },
     measure: async ({ part }) => (await import("./scale.ts")).measureScale(part),
   },
   register: {

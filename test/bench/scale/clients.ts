@@ -114,3 +114,15 @@ export async function probed(port: number, work: () => Promise<unknown>) {
     await probe.terminate();
   }
 }
+
+/** Registers the instances `from` to `to` - 1 with a check each, ten per service, on 50 nodes. */
+export async function fillCatalog(
+  from: number,
+  to: number,
+  serviceOf = (at: number) => `s${Math.floor(at / 10)}`,
+): Promise<void> {
+  await repeat(to - from, 16, (step) => {
+    const at = from + step;
+    return register(`node-${at % 50}`, serviceOf(at), `i${at}`);
+  });
+}

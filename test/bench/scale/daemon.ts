@@ -15,13 +15,32 @@ const tickMs = 10;
 /** Runs `heddle` with these arguments while `measure` runs. */
 export async function withDaemon<T>(
   args: readonly string[],
-  measure: (pid: number) => Promise<T>,
+  measure: (pid: number, directory: string) => Promise<T>,
 ): Promise<T> {
+  return withDirectory((directory) =>
+    withProcess(daemonCommand(args, directory), (pid) => measure(pid, directory)),
+  );
+}
+
+export const heddle = join(projectRoot, "cli/heddle");
+
+export function daemonCommand(args: readonly string[], directory: string): readonly string[] {
+  return [
+    heddle,
+    ...args,
+    "--run-dir",
+    join(directory, "run"),
+    "--data-dir",
+    join(directory, "data"),
+    "--json",
+  ];
+}
+
+export async function withDirectory<T>(use: (directory: string) => Promise<T>): Promise<T> {
   requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-scale-"));
-  const places = ["--run-dir", join(directory, "run"), "--data-dir", join(directory, "data")];
   try {
-    return await withProcess([join(projectRoot, "cli/heddle"), ...args, ...places, "--json"], measure);
+    return await use(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -42,7 +61,7 @@ export async function withProcess<T>(
 }
 
 /** Returns the CPU time of all threads, and of child processes that have ended, such as `nft`. */
-function cpuMs(pid: number): number {
+export function cpuMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   let ms = (Number(fields[13]) + Number(fields[14])) * tickMs;
   for (const thread of readdirSync(`/proc/${pid}/task`))
@@ -88,11 +107,26 @@ export async function growthRow(
   cpuMsAt: (size: number) => Promise<number>,
 ): Promise<BenchRow> {
   const small = median([await cpuMsAt(size), await cpuMsAt(size), await cpuMsAt(size)]);
-  const heddle = [await cpuMsAt(10 * size)];
+  const large = await cpuMsAt(10 * size);
   return benchRow({
     metric: `${name}_${10 * size}_cpu_ms`,
-    heddle,
+    heddle: [large],
     peers: { [`at ${size}`]: [small] },
     budget: 12,
+  });
+}
+
+/** Compares a cost at two sizes, for measurements that fill one process step by step. */
+export function sizesRow(
+  name: string,
+  [small, large]: readonly [number, number],
+  costs: readonly number[],
+  budget: number,
+): BenchRow {
+  return benchRow({
+    metric: `${name}_${large}_cpu_ms`,
+    heddle: costs.slice(1),
+    peers: { [`at ${small}`]: costs.slice(0, 1) },
+    budget,
   });
 }

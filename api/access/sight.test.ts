@@ -1,7 +1,7 @@
 /** Tokens with different rules share an answer only where each would get that answer alone. */
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { anonymousTokenId, noRights } from "../../registry/index.ts";
+import { allRights, anonymousTokenId } from "../../registry/index.ts";
 import { tenantFabric } from "../../test/fixtures/tenant-fabric.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
 import { type ByteStream, isByteStream } from "../http/request.ts";
@@ -36,10 +36,10 @@ async function filledFabric() {
   return { ...fabric, policyOf };
 }
 
-test("a right that is checked after the build is a defect", () => {
-  const sight = new Sight(noRights);
+test("a right that is checked after the build fails the request", () => {
+  const sight = new Sight(allRights);
   sight.close();
-  expect(() => sight.allows("key", "a", "read")).toThrow("after its build");
+  expect(() => sight.allows("key", "a", "read")).toThrow("Permission denied");
 });
 
 const targets = [
@@ -64,7 +64,12 @@ const targets = [
   ),
   ...["checks", "kv/a/1?index=1", "history/a/1?index=1"].map((path) => `heddle/${path}`),
   ...["kv/", "services", "nodes", "checks", "kv/?since=SINCE"].map((path) => `heddle/watch/${path}`),
-  ...["session/list", "session/node/n1", "event/list", "query", "coordinate/nodes", "operator/usage"],
+  "session/list",
+  "session/node/n1",
+  "event/list",
+  "query",
+  "coordinate/nodes",
+  "operator/usage",
 ];
 
 /** Every token may read the key `last`, so each stream has events after its first part. */

@@ -6,7 +6,7 @@
  *
  * Cost: one entry per distinct decision, and one look-up in the other token's rules to compare it.
  */
-import type { Rights } from "../../registry/index.ts";
+import { noRights, type Rights } from "../../registry/index.ts";
 
 /** The part of a token's rights on which an answer may depend. */
 export type Viewer = Pick<
@@ -55,7 +55,7 @@ export class Sight implements Viewer {
     return this.#decisions.reduce((sum, { isAllowed }) => sum + isAllowed.size * decisionBytes, 0);
   }
 
-  /** Ends the record. A later decision is a defect, because other tokens may have the answer by then. */
+  /** Ends the record. Every later decision fails the request, because other tokens may have the answer by then. */
   close(): void {
     this.#isClosed = true;
   }
@@ -93,7 +93,7 @@ export class Sight implements Viewer {
   }
 
   #record(resource: Decisions["resource"], name: string, required: Decisions["required"]): boolean {
-    if (this.#isClosed) throw new Error("an answer depends on a right that was checked after its build");
+    if (this.#isClosed) throw noRights.denied(resource === "folder" ? "key" : resource, "", required);
     let decisions = this.#decisions.find((each) => each.resource === resource && each.required === required);
     if (!decisions) {
       decisions = { resource, required, isAllowed: new Map() };

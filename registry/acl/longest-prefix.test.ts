@@ -15,9 +15,9 @@ test("LongestPrefix finds the longest prefix of a name", () => {
   ]);
 });
 
-test("LongestPrefix agrees with a search through all prefixes", () => {
+test("LongestPrefix agrees with a search through all prefixes", async () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", "/", "\u{1f600}"), maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(text, { maxLength: 30, size: "max" }), text, (prefixes, name) => {
       const longest = prefixes
         .filter((each) => name.startsWith(each))

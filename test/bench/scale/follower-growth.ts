@@ -42,7 +42,8 @@ export async function measureChecks(): Promise<BenchRow[]> {
 export function measureRender(): Promise<BenchRow[]> {
   return withDaemon(["server"], async (_, directory) => {
     const costs: number[] = [];
-    const [module, output] = [join(directory, "all.ts"), join(directory, "output")];
+    const module = join(directory, "all.ts");
+    const output = join(directory, "output");
     const text = "services().map(({ name }) => service(name).map(({ hostPort }) => hostPort)).join(' ')";
     writeFileSync(module, `export default ({ services, service }) => ${text};`);
     let port = 10_000;

@@ -36,7 +36,7 @@ import { ownerPolicyLimits } from "./policy/owner-limits.ts";
 import { publicAddressHoldMs } from "./public-addresses/holds.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-rules.ts";
-import { regexStepsMax } from "./regex/pattern-steps.ts";
+import { regexStepsMax, regexWorkMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
 import { pulseLimits } from "./servers/pulse-limits.ts";
 import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
@@ -101,6 +101,7 @@ export const registryLimits = {
   queryBytesMax,
   queryNameBytesMax,
   regexStepsMax,
+  regexWorkMax,
   segmentsPerNodeMax,
   segmentBytesMax,
   eventsMax,

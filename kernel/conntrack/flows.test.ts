@@ -2,8 +2,11 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
 import { filteredFlowsMin } from "./flows.ts";
@@ -53,6 +56,22 @@ async function listed(filters?: readonly FlowFilter[]): Promise<readonly Flow[]>
   );
   return flows;
 }
+
+test("a search that matches nothing removes the expired flows from the table's count", async () => {
+  const count = async () => Number(await kernel.sysctl(["netfilter", "nf_conntrack_count"]));
+  const lines = Array.from({ length: 2 * filteredFlowsMin }, (_, at) => {
+    const seconds = at % 2 === 0 ? 1 : 900;
+    return `-I -p udp -s fd00::1 --sport ${1024 + at} -d fd00::2 --dport 1 -t ${seconds} -u SEEN_REPLY,ASSURED`;
+  });
+  const file = join(testDirectory(), "flows");
+  writeFileSync(file, `${lines.join("\n")}\n`);
+  run(`conntrack --load-file ${file} 2>/dev/null`);
+  const countAfterSearch = async () => {
+    expect(await listed([{ family: 4, client: parseIp("255.255.255.255") }])).toEqual([]);
+    return count();
+  };
+  await expect.poll(countAfterSearch, { interval: 500, timeout: 5000 }).toBe(filteredFlowsMin);
+});
 
 describe.each(families)("deleteFlows() with the client $client", ({ client, service, server }) => {
   const family = familyOf(client);

@@ -26,18 +26,22 @@ async function node() {
     ),
     searches: [] as (readonly FlowFilter[] | undefined)[],
     durationMs: 0,
+    /** The part of that time in which the sweep has a core. */
+    cpuShare: 1,
+    cpuMs: 0,
     isBroken: false,
   };
   const deleteFlows = async (isStale: (flow: Flow) => boolean, { filters }: FlowDeletion = {}) => {
     table.searches.push(filters);
     if (table.durationMs > 0) await clock.sleep(table.durationMs);
+    table.cpuMs += table.durationMs * table.cpuShare;
     if (table.isBroken) throw new FabricError("KERNEL_REFUSED", "list flows: Linux answers EINVAL");
     const { length } = table.flows;
     table.flows = table.flows.filter((flow) => !isStale(flow));
     return length - table.flows.length;
   };
   const kernel = { deleteFlows, addresses: async () => [] };
-  const sweeper = new FlowSweeper({ kernel, clock, isLeased: () => true });
+  const sweeper = new FlowSweeper({ kernel, clock, cpuMs: () => table.cpuMs, isLeased: () => true });
   sweeper.start();
   await clock.advance(0);
   expect(table.searches.splice(0)).toEqual([undefined]);
@@ -76,6 +80,17 @@ test("a slow sweep is followed by a pause in proportion, however many changes ar
     await clock.advance(100);
   }
   expect(table.searches).toHaveLength(3);
+});
+
+test("the time that a sweep waits for a busy host does not lengthen its pause", async () => {
+  const { sweeper, clock, table, clients } = await node();
+  Object.assign(table, { durationMs: 10_000, cpuShare: 0.1 });
+  sweeper.end([first]);
+  await clock.advance(flowLimits.sweepDelayMs + table.durationMs);
+  table.durationMs = 0;
+  sweeper.end([second]);
+  await clock.advance(1000 * flowLimits.sweepPauseFactor);
+  expect(clients()).toEqual([]);
 });
 
 test("the whole table is searched after rules were restored, and at intervals", async () => {

@@ -4,7 +4,7 @@
  *
  * Changes are collected, and one sweep serves all of them. It searches only for the flows that they concern. The whole
  * table is searched at the start, after rules were lost, and every `fullSweepMs`. Each sweep is followed by a pause in
- * proportion to its duration, which bounds the cost of a large table.
+ * proportion to its CPU time, which bounds the cost of a large table. Its duration would also count the waits of a busy host.
  *
  * Only the attachment of an address that has just ended waits for a sweep.
  */
@@ -27,7 +27,7 @@ import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translation
 export const flowLimits = {
   /** Time in which ended containers are collected before their flows are deleted. */
   sweepDelayMs: 1000,
-  /** Pause after a search for stale flows, as a multiple of its duration. */
+  /** Pause after a search for stale flows, as a multiple of its CPU time. */
   sweepPauseFactor: 4,
   /** Delay after a failed search. */
   sweepRetryMs: 5000,
@@ -40,6 +40,8 @@ export const flowLimits = {
 export interface FlowSweeperOptions {
   readonly kernel: Pick<Kernel, "deleteFlows" | "addresses">;
   readonly clock: Clock;
+  /** Returns the CPU time so far. Default: that of this thread. */
+  readonly cpuMs?: () => number;
   readonly isLeased: (ip: Ip) => boolean;
   /** The ranges that an earlier run has balanced. */
   readonly formerRanges?: readonly Cidr[];
@@ -201,8 +203,8 @@ export class FlowSweeper {
   }
 
   async #run({ ended, filters }: Sweep): Promise<void> {
-    const { kernel, clock, isLeased } = this.#options;
-    const startMs = clock.monotonicMs();
+    const { kernel, clock, cpuMs = threadCpuMs, isLeased } = this.#options;
+    const startMs = cpuMs();
     try {
       const hostAddresses = new Set((await kernel.addresses()).map(({ ip }) => ip));
       await kernel.deleteFlows(
@@ -210,8 +212,7 @@ export class FlowSweeper {
         (flow) => isStale(flow, { translations: this.#translations, ended, hostAddresses, isLeased }),
         { filters: filters && [...filters.values()] },
       );
-      const endMs = clock.monotonicMs();
-      this.#pausedUntilMs = endMs + (endMs - startMs) * flowLimits.sweepPauseFactor;
+      this.#pausedUntilMs = clock.monotonicMs() + (cpuMs() - startMs) * flowLimits.sweepPauseFactor;
       this.#problem = undefined;
     } catch (error) {
       this.#problem = problemOf("tracked flows", error);
@@ -227,6 +228,11 @@ export class FlowSweeper {
     append(next.ports, ports);
     append(next.serviceRanges, serviceRanges);
   }
+}
+
+function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
 }
 
 function hasEnded({ addresses, remote }: Ended, ip: Ip): boolean {

@@ -65,11 +65,15 @@ function flowOf(kind: Kind): Flow {
 
 async function guarded(start: Use, inherits = false) {
   const clock = new ManualClock();
-  const node = { use: start, max: 100_000, refused: [] as string[], samples: 0, readings: 0 };
+  const node = { use: start, max: 100_000, refused: [] as string[], samples: 0, readings: 0, expired: 0 };
   const percent = () => Object.values(node.use).reduce((sum, each) => sum + each, 0);
   const guard = new TableGuard({
     kernel: {
       addresses: async () => [{ ip: parseIp(host) } as Address],
+      async deleteFlows() {
+        node.expired = 0;
+        return 0;
+      },
       async sampleFlows() {
         node.samples++;
         return Object.entries(node.use).flatMap(([kind, share]) =>
@@ -87,7 +91,7 @@ async function guarded(start: Use, inherits = false) {
     },
     size() {
       node.readings++;
-      return { used: percent() * 1000, max: node.max };
+      return { used: (percent() + node.expired) * 1000, max: node.max };
     },
     applied: () => applied,
     clock,
@@ -123,6 +127,16 @@ test("the network with the most entries is refused at 85%, and released below 75
   expect(await after({ a: 56 })).toEqual(["a"]);
   expect(await after({ a: 54 })).toEqual([]);
   expect(guard.problems()).toEqual([]);
+});
+
+test("expired entries that Linux still counts neither begin a refusal nor keep one", async () => {
+  const { after, node, guard } = await guarded({ a: 40 });
+  node.expired = 50;
+  await after({});
+  expect(guard.refusals).toBe(0);
+  expect(await after({ a: 50, b: 36 })).toEqual(["a"]);
+  Object.assign(node, { use: { a: 50 }, expired: 36 });
+  expect(await after({})).toEqual([]);
 });
 
 test("a table with room is never listed, and its size is read once per second", async () => {

@@ -4,7 +4,11 @@
  *
  * Cost: two small files of /proc per second, and more often while the table grows fast. Only near the limit does each reading
  * also list the first entries of the table. Linux lists them in the order of a keyed hash, so these are a fair sample.
+ *
+ * The number includes expired entries until Linux collects them, and a listing does not. So no refusal begins, and none lasts,
+ * before the kernel has walked the table and dropped those. The agent receives no entry of that walk.
  */
+import { parseIp } from "../../../base/addr/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { type Advice, type Problem, wordsOf } from "../../../base/problems/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
@@ -18,9 +22,13 @@ import { conntrackFinding, type Refusal, type TableSize } from "./problems.ts";
 
 const intervalMs = 1000;
 const shortestIntervalMs = 50;
+/** Maximum age of the last walk for a refusal to begin, and for one to last. */
+const walkAgeMs = { begin: 1000, last: 5000 };
+/** Matches no flow. */
+const emptySearch = { filters: [{ family: 4, client: parseIp("255.255.255.255") }] } as const;
 
 export interface TableGuardOptions {
-  readonly kernel: Pick<Kernel, "addresses" | "sampleFlows">;
+  readonly kernel: Pick<Kernel, "addresses" | "sampleFlows" | "deleteFlows">;
   readonly table: Pick<CrowdedTable, "refuse" | "close">;
   readonly size: () => TableSize;
   /** Returns the state that the node has applied; undefined before the first one. */
@@ -43,6 +51,7 @@ export class TableGuard {
   #refused: readonly Refusal[] = [];
   #refusals = 0;
   #inherits: boolean;
+  #walkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: TableGuardOptions) {
     const { clock, log } = options;
@@ -101,23 +110,37 @@ export class TableGuard {
   }
 
   async #pass(): Promise<void> {
-    const { clock, size, applied } = this.#options;
+    const { kernel, clock, applied } = this.#options;
     const sources = applied();
     if (!sources) return;
-    const nowMs = clock.monotonicMs();
-    const { used, max } = size();
-    const holders = isCrowded(this.#state, this.#use(used, max, nowMs))
-      ? await this.#sample(used, sources)
-      : undefined;
-    const assured = holders?.values().reduce((sum, { entries }) => sum + entries, 0) ?? used;
-    const use = this.#use(assured, max, nowMs);
-    this.#state = holders ? judged(this.#state, use, holders) : uncrowded;
+    let reading = await this.#read(sources);
+    const { refused } = reading.state;
+    const ageMaxMs = refused.isSubsetOf(this.#state.refused) ? walkAgeMs.last : walkAgeMs.begin;
+    if (refused.size > 0 && reading.nowMs - this.#walkedAtMs >= ageMaxMs) {
+      await kernel.deleteFlows(() => false, emptySearch);
+      this.#walkedAtMs = clock.monotonicMs();
+      reading = await this.#read(sources);
+    }
+    const { state, use, holders, nowMs } = reading;
+    const { assured, max } = use;
+    this.#state = state;
     // Only the second reading shows how fast the table grows. At least four readings precede the next refusal.
     const dueMs = this.#previous ? headroom(this.#state, use) / use.growthPerMs / 4 : 0;
     this.#previous = { assured, atMs: nowMs };
     this.#inherits = false;
     await this.#apply(holders);
     if (max > 0 && dueMs < intervalMs) this.#runner.requestIn(Math.max(dueMs, shortestIntervalMs));
+  }
+
+  async #read(sources: KindSources) {
+    const nowMs = this.#options.clock.monotonicMs();
+    const { used, max } = this.#options.size();
+    const holders = isCrowded(this.#state, this.#use(used, max, nowMs))
+      ? await this.#sample(used, sources)
+      : undefined;
+    const assured = holders?.values().reduce((sum, { entries }) => sum + entries, 0) ?? used;
+    const use = this.#use(assured, max, nowMs);
+    return { state: holders ? judged(this.#state, use, holders) : uncrowded, use, holders, nowMs };
   }
 
   #use(assured: number, max: number, nowMs: number): TableUse {

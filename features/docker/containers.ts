@@ -22,6 +22,7 @@ import { bridgeAddresses } from "./bridge-addresses.ts";
 import type { differenceRows, Surroundings } from "./differences.ts";
 import { endpointRef } from "./driver/network-driver.ts";
 import type { EngineClient } from "./engine/engine-client.ts";
+import type { NameChange } from "./engine/event.ts";
 import type { EngineDns } from "./engine-dns/engine-dns.ts";
 import type { OwnDns } from "./own-dns/own-dns.ts";
 import { containerProblem, countedContainers } from "./problems.ts";
@@ -47,7 +48,7 @@ export interface ContainersOptions {
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn" | "hiddenAt">;
-  readonly onNames: () => void;
+  readonly onNames: (change?: NameChange) => void;
   /** Called each time that the engine is reached. */
   readonly onEngine: () => void;
   readonly onChange: (change: EngineChange) => void;

@@ -52,8 +52,7 @@ export interface DockerNetworkOptions {
 export interface DockerNetworkService extends Required<TenantHooks> {
   readonly records: Pick<DockerDriver["journal"], "networks" | "endpoints" | "pools">;
   published(): readonly PublishedPort[];
-  /** As `DockerDriver.noteNames`. */
-  noteNames(): void;
+  readonly noteNames: DockerDriver["noteNames"];
   /** Call it when the engine is reached. Swarm may have failed to attach a container without a call of the driver. */
   noteEngine(): void;
   /** Serves engines. @throws DOCKER_SOCKET_IN_USE for an explicitly configured directory */
@@ -141,7 +140,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
   return {
     records: driver.journal,
     published: () => driver.published(),
-    noteNames: () => driver.noteNames(),
+    noteNames: (change) => driver.noteNames(change),
     noteEngine() {
       if (dataplane.view.networks.values().some(({ swarm }) => swarm)) poll();
     },

@@ -71,7 +71,7 @@ export const dockerDriverPart = agentPart({
     return {
       value: {
         records: docker.records,
-        noteNames: () => docker.noteNames(),
+        noteNames: docker.noteNames,
         noteEngine: () => docker.noteEngine(),
       },
       published: () => docker.published(),

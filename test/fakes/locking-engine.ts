@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { Slots } from "../../base/queue/index.ts";
 import type { ContainerEngine } from "../../features/docker/driver/requester.ts";
-import type { ListedContainer } from "../../features/docker/engine/listed-container.ts";
+import type { ContainerFilter, ListedContainer } from "../../features/docker/engine/listed-container.ts";
 import type { EngineNetwork } from "../../features/docker/engine/network.ts";
 
 export interface FakeContainer {
@@ -23,13 +23,15 @@ export interface FakeContainer {
 }
 
 export class LockingEngine implements ContainerEngine {
-  readonly containers = new Set<FakeContainer>();
+  readonly all = new Set<FakeContainer>();
   readonly networkId = "network1";
   /** True for Docker 29. */
   sendsNames = false;
   /** Every request to the API waits for this. */
   serving: Promise<void> = Promise.resolve();
   poolId = "";
+  /** Listed and inspected containers so far. */
+  reads = 0;
   callDriver: (method: string, message: object) => Promise<Record<string, unknown>> = async () => ({});
   readonly #networkLock = new Slots(1);
   #serial = 0;
@@ -37,7 +39,7 @@ export class LockingEngine implements ContainerEngine {
   create(name: string, more: Partial<FakeContainer> = {}): FakeContainer {
     const id = `container${this.#serial++}`;
     const container = { id, name, lock: new Slots(1), isRunning: false, isInNetwork: true, ...more };
-    this.containers.add(container);
+    this.all.add(container);
     return container;
   }
 
@@ -70,16 +72,24 @@ export class LockingEngine implements ContainerEngine {
 
   /** Forgets all endpoints without a call, as after a power cut. */
   crash(): void {
-    for (const each of this.containers) Object.assign(each, { isRunning: false, endpoint: undefined });
+    for (const each of this.all) Object.assign(each, { isRunning: false, endpoint: undefined });
   }
 
   ping(): Promise<void> {
     return this.serving;
   }
 
-  async allContainers(): Promise<readonly ListedContainer[]> {
+  async containers(filter: ContainerFilter): Promise<readonly ListedContainer[]> {
     await this.serving;
-    return [...this.containers].map(({ id, name, replica, isRunning, isInNetwork, hasFixedAddress }) => ({
+    const matching = [...this.all].filter(
+      ({ id, name, isRunning, isInNetwork }) =>
+        (filter.id?.includes(id) ?? true) &&
+        (filter.name?.some((pattern) => new RegExp(pattern).test(`/${name}`)) ?? true) &&
+        (!filter.network || (isInNetwork && filter.network.includes("shop"))) &&
+        (filter.status?.includes(isRunning ? "running" : "exited") ?? true),
+    );
+    this.reads += matching.length;
+    return matching.map(({ id, name, replica, isRunning, isInNetwork, hasFixedAddress }) => ({
       id,
       name,
       isRunning,
@@ -90,9 +100,7 @@ export class LockingEngine implements ContainerEngine {
 
   async network(): Promise<EngineNetwork> {
     await this.serving;
-    const members = [...this.containers].flatMap(({ name, endpoint }) =>
-      endpoint ? [{ name, ...endpoint }] : [],
-    );
+    const members = [...this.all].flatMap(({ name, endpoint }) => (endpoint ? [{ name, ...endpoint }] : []));
     return {
       id: this.networkId,
       name: "shop",
@@ -106,7 +114,8 @@ export class LockingEngine implements ContainerEngine {
 
   async settled(id: string): Promise<boolean> {
     await this.serving;
-    const container = [...this.containers].find((each) => each.id === id);
+    this.reads++;
+    const container = [...this.all].find((each) => each.id === id);
     await container?.lock.run(async () => undefined);
     return container?.isRunning ?? false;
   }

@@ -8,6 +8,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { hostInterfaceName, type PublishedPort } from "../../../overlay/index.ts";
 import type { EndpointService } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { NameChange } from "../engine/event.ts";
 import { AddressDriver } from "./address-driver.ts";
 import type { BridgeOptions } from "./bridge-options.ts";
 import { Collector, type CollectorLimits, type CollectReport, type DockerEngine } from "./collector.ts";
@@ -118,9 +119,9 @@ export class DockerDriver {
     return this.#networks.published();
   }
 
-  /** Call it when a container was created or renamed, and when such events may have been missed. */
-  noteNames(): void {
-    this.#kept?.noteNames();
+  /** Call it when a container was created, renamed or removed, and without a change when such events may have been missed. */
+  noteNames(change?: NameChange): void {
+    this.#kept?.noteNames(change);
   }
 
   /** Frees the published ports of containers that ended without a call of the engine, as in a power cut. */

@@ -5,6 +5,8 @@ import { type FakeContainer, LockingEngine } from "../../../test/fakes/locking-e
 import { dockerNode, dockerRig } from "../../../test/lab/docker-rig.ts";
 import { parseListedContainer } from "../engine/listed-container.ts";
 import { collectorLimits } from "./collector.ts";
+import { keptAddressLimits } from "./kept-addresses.ts";
+import { requesterLimits } from "./requester.ts";
 
 async function host(pool: { cidr: string; blockPrefix?: number } = { cidr: "10.1.0.0/24" }, SubPool = "") {
   const engine = new LockingEngine();
@@ -105,11 +107,11 @@ test.each([false, true])(
     const old = engine.create("app", { replica: "shop/app/1/app" });
     const ip = await start(old);
     await stop(old);
-    engine.containers.delete(old);
+    engine.all.delete(old);
     const namesake = engine.create("app");
     expect(await start(namesake)).not.toBe(ip);
     await stop(namesake);
-    engine.containers.delete(namesake);
+    engine.all.delete(namesake);
     expect(await start(engine.create("app", { replica: "shop/app/1/app" }))).toBe(ip);
   },
 );
@@ -175,7 +177,7 @@ test.each([
   const { engine, node, rig, restartAgent, during, start, all, ips } = await hostWithThree();
   engine.sendsNames = true;
   for (const [at, each] of all.entries()) each.name = "bca".charAt(at);
-  if (isSeen) rig().driver.noteNames();
+  if (isSeen) for (const { id } of all) rig().driver.noteNames({ id });
   await during(new Promise<void>((resolve) => node.clock.setTimer(100, resolve)));
   engine.crash();
   const api = Promise.withResolvers<void>();
@@ -287,8 +289,69 @@ test("the record of an address lasts as long as its container", async () => {
     return rig().driver.journal.kept.list();
   };
   expect(await keptAfterGrace()).toMatchObject([{ name: "app" }]);
-  engine.containers.delete(app);
+  const { reads } = engine;
+  await keptAfterGrace();
+  expect(engine.reads).toBe(reads);
+  engine.all.delete(app);
+  rig().driver.noteNames({ id: app.id, isRemoved: true });
   expect(await keptAfterGrace()).toEqual([]);
+});
+
+test("a record stays although the event of its container's creation was lost", async () => {
+  const { engine, node, rig, start, stop } = await host();
+  for (const name of ["listed", "unannounced"]) {
+    const container = engine.create(name);
+    await start(container);
+    await stop(container);
+  }
+  node.engine = [await engine.network()];
+  for (let round = 0; round < 2; round++) {
+    await rig().driver.collector.collectNow();
+    await node.clock.advance(collectorLimits.graceMs);
+  }
+  expect(rig().driver.journal.kept.list()).toHaveLength(2);
+});
+
+test.each([
+  ["of other networks", false, false],
+  ["of its own network, on an engine that sends names", true, true],
+])("a creation and a restart read no stopped containers %s", async (_, isInNetwork, sendsNames) => {
+  const readsBeside = async (leftovers: number) => {
+    const { engine, node, rig, during, start, stop } = await host();
+    engine.sendsNames = sendsNames;
+    for (let count = 0; count < leftovers; count++) engine.create(`leftover${count}`, { isInNetwork });
+    const app = engine.create("app");
+    const ip = await start(app);
+    await stop(app);
+    engine.reads = 0;
+    rig().driver.noteNames({ id: engine.create("plain", { isInNetwork: false }).id });
+    expect(await start(app)).toBe(ip);
+    await during(node.clock.sleep(1000));
+    return engine.reads;
+  };
+  expect(await readsBeside(300)).toBe(await readsBeside(30));
+});
+
+test("a container keeps its address although ruling out the others takes longer than the time limit", async () => {
+  const { engine, node, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  const inspectionMs = 200;
+  const leftovers = (1.1 * requesterLimits.lockProbesMax * keptAddressLimits.identifyMs) / inspectionMs;
+  for (let count = 0; count < leftovers; count++) engine.create(`leftover${count}`);
+  const settled = engine.settled.bind(engine);
+  engine.settled = (id) => node.clock.sleep(inspectionMs).then(() => settled(id));
+  expect(await start(app)).toBe(ip);
+});
+
+test("a container that was disconnected while it ran gets its address back", async () => {
+  const { engine, start, stop } = await host();
+  const app = engine.create("app");
+  const ip = await start(app);
+  await stop(app);
+  Object.assign(app, { isRunning: true, isInNetwork: false });
+  expect(await start(app)).toBe(ip);
 });
 
 test.each([

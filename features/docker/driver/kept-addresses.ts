@@ -15,16 +15,18 @@ import { type Clock, Runner, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EndpointRef } from "../../../plugins/index.ts";
 import { isDrawnOwner } from "../../../plugins/index.ts";
-import type { ListedContainer } from "../engine/listed-container.ts";
-import { isSwarmId } from "../engine/network.ts";
+import type { NameChange } from "../engine/event.ts";
+import { exactName, idsPerListMax, type ListedContainer } from "../engine/listed-container.ts";
+import { type EngineNetwork, isSwarmId } from "../engine/network.ts";
 import type { DockerAddresses } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
+import { KnownContainers } from "./known-containers.ts";
 import type { DockerEndpoint, DockerPool, KeptAddress } from "./records.ts";
 import { type ContainerEngine, findRequester, type RequesterSearch } from "./requester.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
 export const keptAddressLimits = {
-  /** Maximum time to find the container that requests an address; it then gets a new one. */
+  /** Maximum time without progress in finding the container that requests an address; it then gets a new one. */
   identifyMs: 20_000,
   /** Time for which an engine that has just found the plugin may be silent before it counts as starting. */
   engineStartingMs: 2000,
@@ -55,12 +57,7 @@ export class KeptAddresses {
   readonly #learning: Runner;
   /** Set while an engine that may be starting has not answered. */
   #silence: { readonly untilMs: number; readonly ended: Promise<unknown> } | undefined;
-  /**
-   * The engine's last list, unless a name may have passed to another container since. It is not stored, because the agent
-   * cannot know what was renamed while it was stopped.
-   */
-  #listed: readonly ListedContainer[] | undefined;
-  #nameChanges = 0;
+  readonly #known = new KnownContainers();
 
   constructor(options: KeptAddressesOptions) {
     const { engine, clock, log } = options;
@@ -99,11 +96,10 @@ export class KeptAddresses {
     if (this.#unknown().length > 0 || this.#lacksNames()) this.#learning.request();
   }
 
-  /** Call it when a container was created or renamed, and when such events may have been missed. */
-  noteNames(): void {
-    this.#nameChanges++;
-    this.#listed = undefined;
-    this.learn();
+  /** Call it when a container was created, renamed or removed, and without a change when such events may have been missed. */
+  noteNames(change?: NameChange): void {
+    this.#known.note(change);
+    if (this.#lacksNames()) this.#learning.request();
   }
 
   /** Resolves when the endpoint's container is known, if possible. Once the endpoint is deleted, nothing tells it. */
@@ -126,25 +122,30 @@ export class KeptAddresses {
       .toSorted((a, b) => Number(b.networkId === networkId) - Number(a.networkId === networkId));
     if (networkId === undefined || isSwarmId(networkId) || records.length === 0) return undefined;
     if (await this.#isEngineStarting()) {
-      const found = this.#listed?.find((each) => each.name === name);
+      const found = this.#known.current?.values().find((each) => each.name === name);
       if (!found) throw engineStarting();
-      const record = recordAmong(
-        records.filter((each) => each.networkId === networkId),
-        found,
-      );
+      const record = recordFinder(records.filter((each) => each.networkId === networkId))(found);
       return record && { record, container: found.id };
     }
     const late = new AbortController();
-    const timer = clock.setTimer(keptAddressLimits.identifyMs, () => late.abort());
+    const wait = () => clock.setTimer(keptAddressLimits.identifyMs, () => late.abort());
+    let timer = wait();
+    const onProgress = () => {
+      timer.cancel();
+      if (!late.signal.aborted) timer = wait();
+    };
     try {
       const signal = AbortSignal.any([late.signal, this.#stopped.signal]);
-      return await this.#search(networkId, records, { name, family: cidrFamily(pool.cidr), signal });
+      return await (name === undefined
+        ? this.#search(networkId, records, { family: cidrFamily(pool.cidr), onProgress, signal })
+        : this.#lookUp(networkId, records, name, signal));
     } catch (error) {
       log("warn", "a container may get a new address, because the engine did not tell which one starts", {
         reason: messageOf(error),
       });
       return undefined;
     } finally {
+      late.abort();
       timer.cancel();
     }
   }
@@ -165,12 +166,29 @@ export class KeptAddresses {
 
   /** Returns the records whose container no longer exists. @throws DOCKER_ENGINE_* */
   async orphans(): Promise<readonly KeptAddress[]> {
-    const { journal } = this.#options;
+    const { engine, journal } = this.#options;
+    await this.#learning.caughtUp();
+    const known = this.#known.current;
+    if (!known) return [];
     const inUse = new Set(journal.endpoints.list().flatMap(({ addresses }) => addresses));
-    const idle = journal.kept.list().filter(({ id }) => !inUse.has(id));
-    if (idle.length === 0) return [];
-    const containers = await this.#list();
-    return idle.filter((record) => !containers.some((each) => belongsTo(record, each)));
+    const replicas = new Set(
+      known.values().flatMap(({ replica }) => (replica === undefined ? [] : [replica])),
+    );
+    const missing = journal.kept
+      .list()
+      .filter(
+        ({ id, container, replica = "" }) =>
+          !inUse.has(id) && !known.has(container) && !replicas.has(replica),
+      );
+    // The event of a creation may not have arrived.
+    const ids = missing.map(({ container }) => container);
+    if (ids.length === 0) return [];
+    const listed = await engine.containers(
+      ids.length > idsPerListMax ? {} : { id: ids },
+      this.#stopped.signal,
+    );
+    const existing = new Set(listed.map(({ id }) => id));
+    return missing.filter(({ container }) => !existing.has(container));
   }
 
   /** Ends all waits for the engine. */
@@ -188,17 +206,34 @@ export class KeptAddresses {
     return this.#silence !== undefined;
   }
 
+  async #lookUp(
+    networkId: string,
+    records: readonly KeptAddress[],
+    name: string,
+    signal: AbortSignal,
+  ): Promise<PreviousAddress | undefined> {
+    const found = await this.#named(name, signal);
+    if (!found || !records.some((record) => belongsTo(record, found))) return undefined;
+    const network = await this.#options.engine.network(networkId, signal);
+    const record = network && recordFinder(idleAmong(records, network))(found);
+    return record && { record, container: found.id };
+  }
+
+  async #named(name: string, signal: AbortSignal): Promise<ListedContainer | undefined> {
+    const listed = await this.#options.engine.containers({ name: [exactName(name)] }, signal);
+    return listed.find((each) => each.name === name);
+  }
+
   async #search(
     networkId: string,
     records: readonly KeptAddress[],
-    request: Pick<RequesterSearch, "name" | "family" | "signal">,
+    request: Pick<RequesterSearch, "family" | "onProgress" | "signal">,
   ): Promise<PreviousAddress | undefined> {
     const { engine, clock, log } = this.#options;
     const network = await engine.network(networkId, request.signal);
-    const inUse = new Set(network?.addresses);
-    const idle = records.filter(({ id }) => !inUse.has(id));
+    const idle = network ? idleAmong(records, network) : [];
     if (!network || idle.length === 0) return undefined;
-    const recordOf = (container: ListedContainer) => recordAmong(idle, container);
+    const recordOf = recordFinder(idle);
     const [found, ...others] = await findRequester({
       ...request,
       engine,
@@ -240,38 +275,34 @@ export class KeptAddresses {
     const { signal } = this.#stopped;
     for (const [networkId, endpoints] of Map.groupBy(this.#unknown(), (each) => each.networkId)) {
       const network = await engine.network(networkId, signal);
-      if (!endpoints.some(({ id }) => network?.endpointNames?.[id] !== undefined)) continue;
-      const containers = await this.#list();
       for (const endpoint of endpoints) {
+        const name = network?.endpointNames?.[endpoint.id];
+        if (name === undefined) continue;
         // The engine lists the container's id only after Join.
-        const found =
-          containers.find(({ id }) => id === network?.containers?.[endpoint.id]) ??
-          containers.find(({ name }) => name === network?.endpointNames?.[endpoint.id]);
+        const id = network?.containers?.[endpoint.id];
+        const listed = id === undefined ? [] : await engine.containers({ id: [id] }, signal);
+        const found = listed.find((each) => each.id === id) ?? (await this.#named(name, signal));
         if (found && journal.endpoints.get(endpoint.id)) await this.#record(endpoint, found);
       }
     }
-    if (this.#lacksNames()) await this.#list();
+    if (this.#lacksNames()) await this.#readNames();
   }
 
   #lacksNames(): boolean {
-    return !this.#listed && this.#options.journal.kept.list().length > 0;
+    return !this.#known.current && this.#options.journal.kept.list().length > 0;
   }
 
-  /** Lists the containers, and gives the records their current names. A renamed container is no longer Compose's replica. */
-  async #list(): Promise<readonly ListedContainer[]> {
+  /** Also gives the records their current names. A renamed container is no longer Compose's replica. */
+  async #readNames(): Promise<void> {
     const { engine, journal } = this.#options;
-    const nameChanges = this.#nameChanges;
-    const containers = await engine.allContainers(this.#stopped.signal);
-    if (nameChanges !== this.#nameChanges) return containers;
-    this.#listed = containers;
-    const byId = new Map(containers.map((each) => [each.id, each]));
+    const changed = await this.#known.read(engine, this.#stopped.signal);
+    const byId = new Map(changed.map((each) => [each.id, each]));
     const renamed = (record: KeptAddress): KeptAddress => {
       const { name, replica } = byId.get(record.container) ?? record;
       return name === record.name ? record : { ...record, name, ...(replica && { replica }) };
     };
     for (const record of journal.kept.list())
       if (renamed(record) !== record) await journal.kept.update(record.id, renamed);
-    return containers;
   }
 
   /** Replaces the container's earlier records, so that it keeps the address that its clients know now. */
@@ -295,11 +326,19 @@ export class KeptAddresses {
   }
 }
 
-function recordAmong(records: readonly KeptAddress[], container: ListedContainer): KeptAddress | undefined {
-  return (
-    records.find((each) => each.container === container.id) ??
-    records.find((each) => belongsTo(each, container))
-  );
+function idleAmong(records: readonly KeptAddress[], { addresses }: EngineNetwork): readonly KeptAddress[] {
+  const inUse = new Set(addresses);
+  return records.filter(({ id }) => !inUse.has(id));
+}
+
+/** Returns a function that finds the first record of a container, or else that of its replica. */
+function recordFinder(
+  records: readonly KeptAddress[],
+): (container: ListedContainer) => KeptAddress | undefined {
+  const byContainer = Map.groupBy(records, ({ container }) => container);
+  const byReplica = Map.groupBy(records, ({ replica }) => replica);
+  return ({ id, replica }) =>
+    (byContainer.get(id) ?? (replica === undefined ? [] : byReplica.get(replica)))?.[0];
 }
 
 function belongsTo(record: KeptAddress, { id, replica }: ListedContainer): boolean {

@@ -1,19 +1,24 @@
 /**
- * Finds the container for which an engine requests an address. Docker 29 sends its name. Earlier engines send nothing,
+ * Finds the container for which an engine requests an address. Unlike Docker 29, earlier engines do not send its name,
  * so the others are ruled out: the requester's lock is held for the whole request (moby, `containerStart` in
  * daemon/start.go and `ConnectToNetwork` in daemon/container_operations.go), and an inspection needs that lock. A
  * container whose inspection returns during the request is therefore not the requester.
  *
- * Invariant: a container is returned only if it is named, or if every other one is ruled out. A delay is never evidence;
+ * Invariant: a container is returned only if every other one is ruled out. A delay is never evidence;
  * it only ends the search. See docs/internals/decisions/docker-addresses.md.
  *
- * Cost: one list, and one inspection per stopped container of the network. Only if a wanted container remains, one
- * inspection per running container outside of the network follows. While one of those is busy, the list is read again
- * about three times per second.
+ * Cost: the lists of the running containers and of the network's stopped ones, and one inspection per stopped one. Only if a
+ * wanted container remains, one inspection per running container outside of the network follows. While one of those is busy,
+ * the lists are read again about three times per second.
  */
 import type { Family } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
-import type { ListedContainer, ListedNetwork } from "../engine/listed-container.ts";
+import {
+  type ContainerFilter,
+  type ListedContainer,
+  type ListedNetwork,
+  runningStates,
+} from "../engine/listed-container.ts";
 import type { EngineNetwork } from "../engine/network.ts";
 
 export const requesterLimits = {
@@ -29,7 +34,7 @@ export const requesterLimits = {
 export interface ContainerEngine {
   /** Resolves when the engine serves its API. */
   ping(signal: AbortSignal): Promise<void>;
-  allContainers(signal: AbortSignal): Promise<readonly ListedContainer[]>;
+  containers(filter: ContainerFilter, signal: AbortSignal): Promise<readonly ListedContainer[]>;
   /** Returns undefined if the id is unknown. */
   network(id: string, signal: AbortSignal): Promise<EngineNetwork | undefined>;
   /** Resolves when no start, stop or connection of the container is under way; true if it runs then. */
@@ -43,23 +48,21 @@ export interface RequesterSearch {
   readonly network: EngineNetwork;
   /** The family of the requested address. */
   readonly family: Family;
-  /** The container's name, if the engine sends it with the request. */
-  readonly name: string | undefined;
   /** The search ends when no wanted container remains. */
   readonly isWanted: (container: ListedContainer) => boolean;
   /** True while the driver handles a call that belongs to the container's stop. */
   readonly isStopping: (id: string) => boolean;
+  /** Called when a container is ruled out. */
+  readonly onProgress: () => void;
   readonly signal: AbortSignal;
 }
 
 /** Returns the requester, or several containers that may be it, or none if it is not a wanted one. @throws DOCKER_ENGINE_* */
 export async function findRequester(search: RequesterSearch): Promise<readonly ListedContainer[]> {
-  const { engine, clock, name, isWanted, signal } = search;
+  const { clock, isWanted, signal } = search;
   const startMs = clock.monotonicMs();
-  const all = await engine.allContainers(signal);
-  if (name !== undefined) return all.filter((each) => each.name === name && isWanted(each));
+  const candidates = await listCandidates(search);
   const quietMs = Math.max(requesterLimits.lockedAfterMs, 4 * (clock.monotonicMs() - startMs));
-  const candidates = candidatesAmong(all, search);
   const done = new AbortController();
   const locks = new LockProbes({ ...search, signal: AbortSignal.any([signal, done.signal]) }, quietMs);
   const isDecided = (left: readonly ListedContainer[]) => left.length <= 1 || !left.some(isWanted);
@@ -74,7 +77,7 @@ export async function findRequester(search: RequesterSearch): Promise<readonly L
     if (!locks.left().some(isWanted)) return [];
     locks.probe(candidates.filter((each) => !isWanted(each)));
     while (!(await locks.until(isDecided)) && mayBeDecided(locks.left()))
-      locks.keepOnly(candidatesAmong(await engine.allContainers(signal), search));
+      locks.keepOnly(await listCandidates(search));
     return locks.left().some(isWanted) ? locks.left() : [];
   } finally {
     done.abort();
@@ -82,14 +85,21 @@ export async function findRequester(search: RequesterSearch): Promise<readonly L
 }
 
 /** The requester is in every such list, because its entry cannot change while it holds its lock. */
-function candidatesAmong(all: readonly ListedContainer[], { network, family }: RequesterSearch) {
+async function listCandidates({ engine, network, family, signal }: RequesterSearch) {
   const members = new Set(Object.values(network.endpointNames ?? {}));
   // Docker accepts the beginning of an id for a network.
-  const isThisNetwork = (key: string) => key === network.name || network.id.startsWith(key);
-  const needsAddress = ({ keys, fixed }: ListedNetwork) =>
-    keys.some(isThisNetwork) && !fixed.includes(family);
-  return all.filter(
-    (each) => !members.has(each.name) && (each.isRunning || each.networks.some(needsAddress)),
+  const keys = [
+    network.name ?? network.id,
+    ...Array.from(network.id, (_, at) => network.id.slice(0, at + 1)),
+  ];
+  const needsAddress = (each: ListedNetwork) =>
+    each.keys.some((key) => keys.includes(key)) && !each.fixed.includes(family);
+  const [stopped, running] = await Promise.all([
+    engine.containers({ network: keys, status: ["created", "exited"] }, signal),
+    engine.containers({ status: runningStates }, signal),
+  ]);
+  return [...stopped.filter(({ networks }) => networks.some(needsAddress)), ...running].filter(
+    ({ name }) => !members.has(name),
   );
 }
 
@@ -106,14 +116,16 @@ class LockProbes {
   }
 
   probe(containers: readonly ListedContainer[]): void {
-    const { engine, signal } = this.#search;
+    const { engine, onProgress, signal } = this.#search;
     for (const each of containers) this.#left.set(each.id, each);
     const queue = containers.values();
     const work = async () => {
       for (const each of queue) {
         await engine.settled(each.id, signal);
         this.#left.delete(each.id);
-        this.#answered.resolve(true);
+        onProgress();
+        // With many containers left, a look at all of them after each answer would cost their square.
+        if (this.#left.size <= requesterLimits.lockProbesMax) this.#answered.resolve(true);
       }
     };
     for (let at = 0; at < requesterLimits.lockProbesMax; at++) work().catch(() => undefined);
@@ -139,8 +151,8 @@ class LockProbes {
     const { engine, clock, signal } = this.#search;
     while (!isDone(this.left())) {
       this.#answered = Promise.withResolvers();
-      if (await waitAtMost(clock, quietMs, this.#answered.promise)) continue;
       const before = this.#left.size;
+      if ((await waitAtMost(clock, quietMs, this.#answered.promise)) || this.#left.size !== before) continue;
       await engine.ping(signal);
       if (this.#left.size === before) return isDone(this.left());
     }

@@ -5,9 +5,10 @@ import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { testDirectory } from "../../../test/fixtures/directory.ts";
-import { EngineClient } from "./engine-client.ts";
+import { EngineClient, isEngineAbsent } from "./engine-client.ts";
 import { parseEvent } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
+import { itemsOf } from "./json-list.ts";
 
 let directory: string;
 let server: Server;
@@ -59,7 +60,7 @@ describe("the version of the API", () => {
   test("may be late for a request that waits, although a short one has failed for it", async () => {
     const pinged = new Promise((resolve) => server.removeAllListeners("request").once("request", resolve));
     const short = client.running().catch((error: unknown) => error);
-    const patient = client.allContainers(new AbortController().signal);
+    const patient = client.containers({}, new AbortController().signal);
     await pinged;
     server.on("request", says("[]"));
     await clock.advance(200);
@@ -99,6 +100,38 @@ describe("a reply", () => {
     expect(await client.id()).toBe("E");
     answer = says('[{"Id":"a"},{"Id":"b"},{"Id":7},null]');
     expect(await client.running()).toEqual(["a", "b"]);
+  });
+
+  test("that is a list may be longer than any other, because only its entries are limited", async () => {
+    const entries = Array.from({ length: 100 }, (_, at) => ({ Id: `c${at}`, State: "exited" }));
+    answer = says(JSON.stringify(entries));
+    expect(await client.containers({}, new AbortController().signal)).toHaveLength(100);
+    expect(await client.exited()).toHaveLength(100);
+  });
+
+  test.each([
+    ["has a huge entry", `[{"Id":"${"x".repeat(2000)}"}]`],
+    ["ends early", '[{"Id":"a"},'],
+    ["ends after a comma", '[{"Id":"a"},]'],
+    ["has more after its end", "[][]"],
+    ["is empty", ""],
+  ])("that should be a list and %s is an error, and no sign of a missing engine", async (_name, body) => {
+    answer = says(body);
+    const error = await client.running().catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: "DOCKER_ENGINE_ANSWER" });
+    expect(isEngineAbsent(error)).toBe(false);
+  });
+
+  test("that is a list has the same items for any chunks", async () => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.jsonValue()), fc.integer({ min: 1, max: 9 }), async (items, size) => {
+        const bytes = Buffer.from(JSON.stringify(items, undefined, size % 2));
+        async function* chunks() {
+          for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+        }
+        expect(await Array.fromAsync(itemsOf(chunks(), bytes.length))).toEqual(JSON.parse(`${bytes}`));
+      }),
+    );
   });
 
   test("with status 404 means that there is no such container", async () => {
@@ -173,6 +206,7 @@ describe("a reply", () => {
   test("from a missing engine is an error with a code", async () => {
     const nobody = new EngineClient({ socketPath: join(directory, "none.sock"), clock });
     await expect(nobody.id()).rejects.toMatchObject({ code: "DOCKER_ENGINE_UNREACHABLE" });
+    expect(await nobody.id().catch(isEngineAbsent)).toBe(true);
   });
 });
 

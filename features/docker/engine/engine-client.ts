@@ -1,17 +1,19 @@
 /**
  * A client for the few required calls of the Docker Engine API (docs.docker.com/reference/api/engine), over the
  * unix socket of Docker or podman. Paths contain the API version that both sides support (api-version.ts).
- * Replies are limited in size and time, the event stream in the length of a line. No request starts an engine that is stopped.
+ * Replies are limited in size and time, lists in the size of an entry, and the event stream in the length of a line.
+ * No request starts an engine that is stopped.
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { connectionPool, sendRequest } from "../../../base/http/index.ts";
 import { linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
+import { itemsOf } from "./json-list.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
-import { type ListedContainer, parseListedContainer } from "./listed-container.ts";
+import { type ContainerFilter, type ListedContainer, parseListedContainer } from "./listed-container.ts";
 import { type EngineNetwork, parseNetwork, swarmDriverName } from "./network.ts";
 import { watchActivation } from "./socket-activation.ts";
 
@@ -107,13 +109,12 @@ export class EngineClient {
 
   /** Ids of the running containers, paused ones included. @throws DOCKER_ENGINE_* */
   running(signal?: AbortSignal): Promise<readonly string[]> {
-    return this.#containers("", signal);
+    return this.#ids("", signal, "answer");
   }
 
   /** Ids of the containers that have run and do not run now. @throws DOCKER_ENGINE_* */
   exited(signal?: AbortSignal): Promise<readonly string[]> {
-    const filters = JSON.stringify({ status: ["exited", "restarting"] });
-    return this.#containers(`?all=1&filters=${encodeURIComponent(filters)}`, signal);
+    return this.#ids(queryOf({ status: ["exited", "restarting"] }), signal, "wait");
   }
 
   /** Starts a container, unless it runs. @throws DOCKER_ENGINE_* */
@@ -121,12 +122,10 @@ export class EngineClient {
     (await this.#get(`/containers/${encodeURIComponent(id)}/start`, signal, "start")).resume();
   }
 
-  async #containers(query: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
-    const list = await this.#getJson(`/containers/json${query}`, signal);
-    if (!Array.isArray(list)) throw unreadable("/containers/json", "it is not a list");
-    return list.flatMap((item: { readonly Id?: unknown } | null) =>
-      typeof item?.Id === "string" ? [item.Id] : [],
-    );
+  async #ids(query: string, signal: AbortSignal | undefined, kind: RequestKind): Promise<readonly string[]> {
+    const idOf = (item: unknown) => [(item as { readonly Id?: unknown } | null)?.Id];
+    const ids = await this.#getList(`/containers/json${query}`, idOf, signal, kind);
+    return ids.flat().filter((id) => typeof id === "string");
   }
 
   /** The engine's inspection of a container; undefined if the id is unknown. @throws DOCKER_ENGINE_* */
@@ -139,12 +138,9 @@ export class EngineClient {
     (await this.#ask("/_ping", signal, "wait")).resume();
   }
 
-  /** All containers, running or not. @throws DOCKER_ENGINE_* */
-  async allContainers(signal: AbortSignal): Promise<readonly ListedContainer[]> {
-    const list = await this.#getJson("/containers/json?all=1", signal, undefined, "wait");
-    const containers = Array.isArray(list) ? list.map(parseListedContainer) : [undefined];
-    if (containers.every((each) => each !== undefined)) return containers;
-    throw unreadable("/containers/json", "it is not a list of containers");
+  /** The containers that match, running or not. @throws DOCKER_ENGINE_* */
+  containers(filter: ContainerFilter, signal: AbortSignal): Promise<readonly ListedContainer[]> {
+    return this.#getList(`/containers/json${queryOf(filter)}`, parseListedContainer, signal, "wait");
   }
 
   /** Resolves when the engine has released the container's lock; true if it runs then. @throws DOCKER_ENGINE_* */
@@ -175,14 +171,8 @@ export class EngineClient {
   }
 
   /** All networks, without their endpoints. @throws DOCKER_ENGINE_* */
-  async listNetworks(signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
-    const list = await this.#getJson("/networks", signal);
-    if (!Array.isArray(list)) throw unreadable("/networks", "it is not a list");
-    return list.map((item) => {
-      const listed = parseNetwork(item);
-      if (!listed) throw unreadable("/networks", "it has an entry that is not a network");
-      return listed;
-    });
+  listNetworks(signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
+    return this.#getList("/networks", parseNetwork, signal, "answer");
   }
 
   /** Returns any object; undefined if it is unknown. A manager first waits for the Swarm's leader. @throws DOCKER_ENGINE_* */
@@ -290,6 +280,31 @@ export class EngineClient {
     if (!signal.aborted) throw this.#unreachable(path, undefined);
   }
 
+  /** An entry that `parse` rejects fails the whole list, because its callers conclude from it what is gone. */
+  async #getList<T>(
+    path: string,
+    parse: (item: unknown) => T | undefined,
+    signal: AbortSignal | undefined,
+    kind: RequestKind,
+  ): Promise<T[]> {
+    const { bodyBytesMax, listEntriesMax } = this.#limits;
+    const response = await this.#get(path, signal, kind);
+    const entries: T[] = [];
+    try {
+      for await (const item of itemsOf(response, bodyBytesMax)) {
+        const entry = parse(item);
+        if (entry === undefined) throw new SyntaxError("it has an unreadable entry");
+        if (entries.push(entry) > listEntriesMax)
+          throw new RangeError(`it has over ${listEntriesMax} entries`);
+      }
+    } catch (cause) {
+      if (cause instanceof SyntaxError || cause instanceof RangeError)
+        throw unreadable(path, cause.message, cause);
+      throw this.#unreachable(path, cause);
+    }
+    return entries;
+  }
+
   /** Uses POST if there is a `body`. */
   async #getJson(
     path: string,
@@ -348,7 +363,7 @@ export class EngineClient {
     if (this.#wouldStartEngine()) {
       // It fails in a later tick, like a connection, so that `#api` does not keep the failure.
       await Promise.resolve();
-      throw this.#unreachable(path, new Error("it is stopped"));
+      throw this.#unreachable(path, Object.assign(new Error("it is stopped"), { code: "ECONNREFUSED" }));
     }
     const timeout = new AbortController();
     const { startTimeoutMs, requestTimeoutMs } = this.#limits;
@@ -386,6 +401,18 @@ export class EngineClient {
       { cause },
     );
   }
+}
+
+/** True if the failure shows that no engine runs. After any other failure, there may be one with running containers. */
+export function isEngineAbsent(error: unknown): boolean {
+  const cause = isFabricError(error, "DOCKER_ENGINE_UNREACHABLE") ? error.cause : undefined;
+  return ["ENOENT", "ENOTDIR", "ECONNREFUSED"].includes(
+    (cause as NodeJS.ErrnoException | undefined)?.code ?? "",
+  );
+}
+
+function queryOf(filter: ContainerFilter): string {
+  return `?all=1&filters=${encodeURIComponent(JSON.stringify(filter))}`;
 }
 
 function unreadable(path: string, why: string, cause?: unknown): FabricError {

@@ -8,6 +8,12 @@ import { parseJson } from "../../../base/text/index.ts";
 /** The action of an event without a container: a network was created or removed. That of a Swarm ends with `remove`. */
 export const networksChanged = "networks";
 
+/** A container was created, renamed or removed. */
+export interface NameChange {
+  readonly id: string;
+  readonly isRemoved?: boolean;
+}
+
 export interface EngineEvent {
   readonly containerId: string;
   /** `start`, `die`, `health_status: healthy`, …; a network's are `connect` and `disconnect`. */

@@ -23,6 +23,27 @@ export interface ListedContainer {
   readonly isTask?: true;
 }
 
+/** The engine lists the containers that match one value of each member. No member may be empty. */
+export interface ContainerFilter {
+  readonly id?: readonly string[];
+  /** Regular expressions: see `exactName`. */
+  readonly name?: readonly string[];
+  /** Keys of `ListedNetwork`, or the beginning of an id. */
+  readonly network?: readonly string[];
+  readonly status?: readonly string[];
+}
+
+/** Number of containers beyond which the agent lists all of them, instead of putting their ids into one URL. */
+export const idsPerListMax = 256;
+
+/** The states in which a container counts as running. */
+export const runningStates = ["running", "paused", "restarting"];
+
+/** Only the dot in a container's name is special in a regular expression. */
+export function exactName(name: string): string {
+  return `^/?${name.replaceAll(".", "\\.")}$`;
+}
+
 const settingsSchema = z.object({
   NetworkID: z.string().nullish(),
   IPAMConfig: z.object({ IPv4Address: z.string().nullish(), IPv6Address: z.string().nullish() }).nullish(),
@@ -51,7 +72,7 @@ export function parseListedContainer(entry: unknown): ListedContainer | undefine
   return {
     id,
     name,
-    isRunning: ["running", "paused", "restarting"].includes(State),
+    isRunning: runningStates.includes(State),
     networks: Object.entries(NetworkSettings?.Networks ?? {}).map(([key, settings]) => ({
       keys: settings?.NetworkID ? [key, settings.NetworkID] : [key],
       fixed: ([4, 6] as const).filter((family) => settings?.IPAMConfig?.[`IPv${family}Address`]),

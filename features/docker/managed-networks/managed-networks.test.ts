@@ -30,7 +30,7 @@ function open() {
       socketPath: "/run/docker.sock",
       dockerVersion: "26.1.5",
       id: async () => "engine",
-      allContainers: async () => [],
+      containers: async () => [],
       async listNetworks() {
         state.lists++;
         if (!state.isRunning) throw new Error("no engine");

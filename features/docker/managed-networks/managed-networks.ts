@@ -19,7 +19,7 @@ import { type Log, reportLimits } from "../../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../../ipam/index.ts";
 import { markOf } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
-import type { EngineClient } from "../engine/engine-client.ts";
+import { type EngineClient, isEngineAbsent } from "../engine/engine-client.ts";
 import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 import type { EngineChange } from "../registrar/registrar.ts";
 import {
@@ -57,7 +57,7 @@ export const managedNetworkLimits = {
 export interface ManagedNetworksOptions extends Pick<Observed, "fabricNetworkOf"> {
   readonly engine: Pick<
     EngineClient,
-    "socketPath" | "dockerVersion" | "id" | "listNetworks" | "allContainers" | "change"
+    "socketPath" | "dockerVersion" | "id" | "listNetworks" | "containers" | "change"
   >;
   readonly swarm: Pick<SwarmNode, "read" | "take">;
   readonly journal: Store;
@@ -223,7 +223,7 @@ export class ManagedNetworks {
     } catch (error) {
       this.#hasMissedEngine ||= isFabricError(error, "DOCKER_ENGINE_UNREACHABLE");
       if (this.#options.isConnected()) throw error;
-      this.#hasEngine = false;
+      this.#hasEngine = !isEngineAbsent(error);
       this.#outcome = nothing;
     } finally {
       this.#attempted = requested;
@@ -290,7 +290,7 @@ export class ManagedNetworks {
 
   /** Swarm keeps the containers of its ended tasks, which need no network. */
   async #containers(): Promise<Observed["containers"]> {
-    const all = await this.#options.engine.allContainers(this.#ending.signal);
+    const all = await this.#options.engine.containers({}, this.#ending.signal);
     return all.filter(({ isTask, isRunning }) => isRunning || !isTask);
   }
 

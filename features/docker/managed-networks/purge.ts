@@ -12,6 +12,7 @@ import { shellWord } from "../../../base/text/index.ts";
 import type { Purge, PurgeContext } from "../../../daemon/agent/index.ts";
 import { dockerSocket } from "../../../daemon/process/index.ts";
 import { EngineClient } from "../engine/engine-client.ts";
+import { runningStates } from "../engine/listed-container.ts";
 import { swarmDriverName } from "../engine/network.ts";
 import { engineSocket, findEngine } from "../engine-dns/engine-process.ts";
 import { rememberedSockets } from "../plugin-socket.ts";
@@ -61,12 +62,12 @@ async function stepsOf(engine: EngineClient, record: ManagedRecord | undefined) 
   const networks = (await engine.listNetworks()).filter(
     (network) => isManaged(network) && (record?.names.includes(network.name ?? "") ?? true),
   );
-  const containers = networks.length > 0 ? await engine.allContainers(signal) : [];
+  const containers = networks.length > 0 ? await engine.containers({ status: runningStates }, signal) : [];
   return networks.flatMap((network) => {
     const path = `/networks/${network.id}`;
     const name = shellWord(network.name ?? network.id);
     // Docker refuses to remove a network with running containers, whose interfaces the purge removes in any case.
-    const running = containersIn(network, containers).filter(({ isRunning }) => isRunning);
+    const running = containersIn(network, containers);
     return [
       ...running.map((container) => ({
         line: `docker network disconnect --force ${name} ${shellWord(container.name)}`,

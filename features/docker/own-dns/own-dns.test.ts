@@ -22,11 +22,16 @@ test("the stored switch lasts through a stop, a silent engine and a recreation, 
       clock,
       graceMs,
       engine: {
-        async allContainers() {
+        async containers() {
           if (!stopped) throw new Error("no answer");
           return stopped.map((id) => ({ id, name: id, isRunning: false, networks: [] }));
         },
-        inspect: async (id) => ({ HostConfig: { Dns: id === "own" ? ["192.0.2.53"] : null } }),
+        async inspect(id) {
+          if (!stopped) throw new Error("no answer");
+          return stopped.includes(id)
+            ? { HostConfig: { Dns: id === "own" ? ["192.0.2.53"] : null } }
+            : undefined;
+        },
       },
       containers: () => [],
       isVisible: () => true,

@@ -18,7 +18,7 @@ import type { Diversion, DiversionOptions } from "./diversion.ts";
 const usedKey = "docker-own-dns";
 
 export interface OwnDnsOptions extends DiversionOptions {
-  readonly engine: Pick<EngineClient, "allContainers" | "inspect">;
+  readonly engine: Pick<EngineClient, "containers" | "inspect">;
   /** The diversion ends when the engine has had no such container for at least this time, which outlasts a recreation. */
   readonly graceMs: number;
 }
@@ -37,17 +37,18 @@ export async function openOwnDns(options: OwnDnsOptions, journal: Store, teardow
   let lastFoundId: string | undefined;
   const isUsed = async () => {
     if (options.containers()?.some((each) => hasOwnDns(each) && each.attachments.length > 0)) return true;
-    const stopped = (await engine.allContainers(ending.signal)).filter(({ id }) => !isKnownToRun(id));
-    for (const { id } of stopped.toSorted(
-      (a, b) => Number(b.id === lastFoundId) - Number(a.id === lastFoundId),
-    )) {
-      if (!hasOwnDns({ dns: ownServersIn(await engine.inspect(id, ending.signal)) })) continue;
+    const hasOwn = async (id: string) =>
+      hasOwnDns({ dns: ownServersIn(await engine.inspect(id, ending.signal)) });
+    const running = new Set(options.containers()?.map(({ id }) => id));
+    if (lastFoundId !== undefined && !running.has(lastFoundId) && (await hasOwn(lastFoundId))) return true;
+    lastFoundId = undefined;
+    for (const { id } of await engine.containers({}, ending.signal)) {
+      if (running.has(id) || !(await hasOwn(id))) continue;
       lastFoundId = id;
       return true;
     }
     return false;
   };
-  const isKnownToRun = (id: string) => options.containers()?.some((each) => each.id === id);
   const reviews = new Runner({
     action: "look for containers with their own dns",
     clock,

@@ -14,8 +14,8 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { Backoff, type Clock, pause, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { describeFault, FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
-import type { EngineClient } from "../engine/engine-client.ts";
-import { networksChanged } from "../engine/event.ts";
+import { type EngineClient, isEngineAbsent } from "../engine/engine-client.ts";
+import { type NameChange, networksChanged } from "../engine/event.ts";
 import type { CheckAccess } from "./check-scope.ts";
 import { type KnownNetworks, tenantsOf } from "./container-tenant.ts";
 import { unroutedContainers } from "./docker-provider.ts";
@@ -56,8 +56,8 @@ export interface RegistrarOptions {
   readonly log: RegistrarLog;
   /** Called when the engine has created a container, which does not run yet. */
   readonly onCreated?: (id: string) => void;
-  /** Called when a name may have passed to another container: by a creation, by a rename, or in a gap of the events. */
-  readonly onNames?: () => void;
+  /** Called when a container was created, renamed or removed, and without a change after a gap in the events. */
+  readonly onNames?: (change?: NameChange) => void;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
   /** Called with the running containers whenever they may have changed, while all of them are known. */
@@ -83,7 +83,7 @@ export interface RegistrarOptions {
 
 export interface RegistrarStatus {
   readonly socketPath: string;
-  /** `absent`: no contact since the start, and no registered container runs. */
+  /** `absent`: nothing has served the socket since the start, and no registered container runs. */
   readonly engine: "connected" | "lost" | "absent";
   readonly problem?: string;
   readonly containers: number;
@@ -119,6 +119,8 @@ export class Registrar {
   #session = new AbortController();
   #connected = false;
   #hasListed = false;
+  /** The last attempt failed although a program has the socket. */
+  #isUnreadable = false;
   #problem: string | undefined;
   #loop: Promise<void> = Promise.resolve();
 
@@ -217,7 +219,7 @@ export class Registrar {
     );
     // podman's service runs only on request.
     const isIdle = this.#engineId?.startsWith("podman:") && this.#state.containers.size === 0;
-    const isMissed = (this.#hasListed && !isIdle) || this.#processes.size > 0;
+    const isMissed = (!isIdle && (this.#hasListed || this.#isUnreadable)) || this.#processes.size > 0;
     return {
       socketPath: this.#options.engine.socketPath,
       engine: this.#connected ? "connected" : isMissed ? "lost" : "absent",
@@ -248,6 +250,7 @@ export class Registrar {
       } catch (error) {
         if (this.#stopped.signal.aborted) break;
         this.#problem = messageOf(error);
+        this.#isUnreadable = !isEngineAbsent(error);
         if (this.#connected)
           log("warn", "connection to the Docker Engine lost; its containers stay registered", { error });
         this.#connected = false;
@@ -307,7 +310,8 @@ export class Registrar {
         }
         if (["destroy", "connect", "disconnect"].includes(event.action)) this.#options.onChange?.("members");
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
-        if (event.action === "create" || event.action === "rename") this.#options.onNames?.();
+        if (["create", "rename", "destroy"].includes(event.action))
+          this.#options.onNames?.({ id: event.containerId, isRemoved: event.action === "destroy" });
         if (event.action === "create") this.#options.onCreated?.(event.containerId);
         else this.#dispatch({ kind: "happened", event });
       }

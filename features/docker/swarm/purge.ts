@@ -6,6 +6,7 @@ import { systemClock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
+import { runningStates } from "../engine/listed-container.ts";
 import { swarmDriverName } from "../engine/network.ts";
 import { containersIn } from "../managed-networks/plan.ts";
 import { pluginPath, readMembership, readPlugin, readSwarmNetworks } from "./engine-swarm.ts";
@@ -29,10 +30,8 @@ export async function swarmSteps(
   const listed = await engine.listNetworks();
   const configs = listed.filter((each) => isOwnConfig(each) && (own?.includes(each.name ?? "") ?? true));
   const networks = listed.filter(({ configFrom }) => configs.some(({ name }) => name === configFrom));
-  const containers = networks.length > 0 ? await engine.allContainers(signal) : [];
-  const running = new Set(
-    networks.flatMap((each) => containersIn(each, containers)).filter((each) => each.isRunning),
-  );
+  const containers = networks.length > 0 ? await engine.containers({ status: runningStates }, signal) : [];
+  const running = new Set(networks.flatMap((each) => containersIn(each, containers)));
   const isManager = networks.length > 0 && (await readMembership(engine))?.role === "manager";
   const ofSwarm = isManager
     ? await readSwarmNetworks(engine, networks, configs.map(configuredName), () => true)

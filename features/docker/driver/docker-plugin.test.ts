@@ -580,6 +580,20 @@ test("a port that a container of another runtime has published is refused", asyn
   expect(answer["Err"]).toContain("DOCKER_PORT_TAKEN");
 });
 
+test("a free port is published without a look at the links of other containers", async () => {
+  const rig = await dockerRig(await dockerNode(demo));
+  const pool = await createNetwork(rig, "n1", { Pool: "10.1.0.0/24" });
+  const Options = {
+    "com.docker.network.portmap": [{ Proto: 6, Port: 80, HostIP: "127.0.0.1", HostPort: 0 }],
+  };
+  for (const id of ["e1", "e2"]) await startContainer(rig, "n1", pool, id);
+  const reads = vi.spyOn(rig.node.kernel, "link");
+  for (const EndpointID of ["e1", "e2"])
+    await rig.call("NetworkDriver.ProgramExternalConnectivity", { NetworkID: "n1", EndpointID, Options });
+  expect(rig.driver.published()).toHaveLength(2);
+  expect(reads).not.toHaveBeenCalled();
+});
+
 test("an update of the journal does not restore a record that is being deleted", async () => {
   const { retired } = (await dockerRig(await dockerNode())).driver.journal;
   await retired.put({ id: "a" });

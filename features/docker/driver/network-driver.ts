@@ -15,7 +15,7 @@
  */
 import { familyOf, hostCidr, type Ip, parseIpWithPrefix, parseMac } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { Slots } from "../../../base/queue/index.ts";
 import {
   containerMac,
@@ -217,7 +217,12 @@ export class NetworkDriver {
   async publish(message: NetworkMessage<"ProgramExternalConnectivity">): Promise<object> {
     let isChanged = false;
     await this.#portChoices.run(async () => {
-      isChanged = await this.#choosePorts(message);
+      // The search for dead endpoints costs a request per container with ports, so it follows only a refusal.
+      isChanged = await this.#choosePorts(message).catch(async (error: unknown) => {
+        if (!isFabricError(error, "DOCKER_PORT_TAKEN") && !isFabricError(error, "TENANT_QUOTA")) throw error;
+        await this.freeDeadPorts();
+        return this.#choosePorts(message);
+      });
     });
     // Outside of the turn, so that containers that start together share the runs of nft.
     if (isChanged) await this.#options.onPublished();
@@ -232,7 +237,6 @@ export class NetworkDriver {
     const { internal, bridgeOptions } = this.#network(message.NetworkID);
     if (internal) return false;
     const bindings = bindingsIn(message.Options);
-    if (bindings.length > 0) await this.freeDeadPorts();
     const claimant = { network: endpoint.network, containerId: endpoint.id };
     const reserved = bindings.length > 0 ? await endpoints.reservedPorts(claimant) : undefined;
     const elsewhere = this.published((id) => id !== endpoint.id);

@@ -14,14 +14,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkResult } from "../lab/cni-result.ts";
 import { run } from "../lab/command.ts";
-import { type BenchResult, benchRow, machine } from "./result.ts";
+import { growths, measureHostGrowth } from "./host-growth.ts";
+import { chosenNames, type OwnOptions } from "./options.ts";
+import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 import { startUpNode } from "./up-node.ts";
-
-export interface CniBenchOptions {
-  readonly rounds?: number;
-  /** Warm-up rounds, which are not counted. */
-  readonly warmupRounds?: number;
-}
 
 interface Side {
   readonly binary: string;
@@ -35,8 +31,20 @@ const cniVersion = "1.0.0";
 const network = "bench";
 const peer = "bridge+host-local+ipMasq";
 
-export async function measureCni(options: CniBenchOptions = {}): Promise<BenchResult> {
-  const { rounds = 40, warmupRounds = 5 } = options;
+const rounds = 40;
+/** Rounds that are not counted. */
+const warmupRounds = 5;
+
+export async function measureCni(options: OwnOptions): Promise<BenchResult> {
+  const parts = chosenNames(options, "parts", ["times", ...growths]);
+  const rows = [
+    ...(parts.includes("times") ? await measureTimes() : []),
+    ...(await measureHostGrowth(parts.filter((part) => part !== "times"))),
+  ];
+  return { bench: "cni", machine: machine(), rows };
+}
+
+async function measureTimes(): Promise<BenchRow[]> {
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-cni-"));
   const agent = await startUpNode(network, "10.92.0.0/16");
   const sides = { heddle: heddleSide(agent.binDir), peer: peerSide(directory) };
@@ -53,25 +61,21 @@ export async function measureCni(options: CniBenchOptions = {}): Promise<BenchRe
   const ours = sides.heddle;
   const theirs = sides.peer;
   const counted = (values: readonly number[]) => values.slice(warmupRounds);
-  return {
-    bench: "cni",
-    machine: machine(),
-    rows: [
-      benchRow({
-        metric: "add_ms",
-        heddle: counted(ours.addMs),
-        peers: { [peer]: counted(theirs.addMs) },
-        budget: 0.35,
-      }),
-      benchRow({
-        metric: "del_ms",
-        heddle: counted(ours.delMs),
-        peers: { [peer]: counted(theirs.delMs) },
-        budget: 0.1,
-      }),
-      benchRow({ metric: "spawn_ms", heddle: counted(spawnMs), peers: {} }),
-    ],
-  };
+  return [
+    benchRow({
+      metric: "add_ms",
+      heddle: counted(ours.addMs),
+      peers: { [peer]: counted(theirs.addMs) },
+      budget: 0.35,
+    }),
+    benchRow({
+      metric: "del_ms",
+      heddle: counted(ours.delMs),
+      peers: { [peer]: counted(theirs.delMs) },
+      budget: 0.1,
+    }),
+    benchRow({ metric: "spawn_ms", heddle: counted(spawnMs), peers: {} }),
+  ];
 }
 
 /** One container of each side, in a namespace of its own: ADD, ADD, DEL, DEL. */

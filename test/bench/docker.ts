@@ -4,37 +4,78 @@
  * the rest of a start is the same for all and many times larger.
  *
  * `overlay` is Docker's own multi-host driver; it needs swarm mode, so the engine is a swarm of one.
+ *
+ * The part `growth` measures the agent's CPU time beside ten times the stopped containers, as host-growth.ts does.
  */
 import { Agent, request } from "node:http";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
-import { type BenchResult, benchRow, machine } from "./result.ts";
+import { cpuMsPerChange, hostSizes, tenfoldRow } from "./host-growth.ts";
+import { chosenNames, chosenRounds, type OwnOptions } from "./options.ts";
+import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
-export interface DockerBenchOptions {
-  /** Starts and stops of each driver; a quarter as many connections and disconnections. */
-  readonly rounds?: number;
-  /** Warm-up rounds, which are not counted. */
-  readonly warmupRounds?: number;
-}
-
+/** Rounds that are not counted. */
+const warmupRounds = 5;
 const drivers = ["heddle", "bridge", "overlay"] as const;
 type Driver = (typeof drivers)[number];
 type Times = Record<Driver, number[]>;
 
-export async function measureDocker({
-  rounds = 200,
-  warmupRounds = 5,
-}: DockerBenchOptions = {}): Promise<BenchResult> {
-  const lab = new DockerFabric(1);
-  try {
-    await lab.start();
-    return await measure(lab, rounds, warmupRounds);
-  } finally {
-    await lab.dispose();
+/** `rounds` starts and stops of each driver, and a quarter as many connections and disconnections. */
+export async function measureDocker(options: OwnOptions): Promise<BenchResult> {
+  const rows: BenchRow[] = [];
+  for (const part of chosenNames(options, "parts", ["times", "growth"])) {
+    const lab = new DockerFabric(1);
+    try {
+      await lab.start();
+      rows.push(
+        ...(await (part === "times" ? measureTimes(lab, chosenRounds(options, 200)) : measureGrowth(lab))),
+      );
+    } finally {
+      await lab.dispose();
+    }
   }
+  return { bench: "docker", machine: machine(), rows };
 }
 
-async function measure(lab: DockerFabric, rounds: number, warmupRounds: number): Promise<BenchResult> {
+/** The stopped containers are first in another network, and then in that of the restarting container. */
+async function measureGrowth(lab: DockerFabric): Promise<BenchRow[]> {
+  const host = lab.host(0);
+  const { pid } = lab.fabric.agent(host);
+  const api = engineApi(lab.engine(host).socketPath);
+  for (const name of ["app", "jobs"])
+    lab.docker(host, "network", "create", "-d", "heddle", "--ipam-driver", "heddle", name);
+  const app = await api.create("app", "app");
+  await api.start(app);
+  const restart = () => api.stop(app).then(() => api.start(app));
+  const runOnBridge = async () => {
+    const id = await api.create("plain", "bridge");
+    await api.start(id);
+    await api.remove(id);
+  };
+  const rows: BenchRow[] = [];
+  for (const network of ["jobs", "app"]) {
+    const costs = [];
+    let count = 0;
+    for (const size of hostSizes) {
+      while (count < size) await api.create(`${network}-${count++}`, network);
+      const plain = network === "jobs" ? await cpuMsPerChange(pid, runOnBridge) : [];
+      costs.push({ plain, restart: await cpuMsPerChange(pid, restart) });
+    }
+    const [small, large] = costs;
+    if (!small || !large) continue;
+    if (network === "jobs") rows.push(tenfoldRow("run_on_bridge_beside_stopped", small.plain, large.plain));
+    rows.push(
+      tenfoldRow(
+        `restart_beside_stopped${network === "app" ? "_of_its_network" : ""}`,
+        small.restart,
+        large.restart,
+      ),
+    );
+  }
+  return rows;
+}
+
+async function measureTimes(lab: DockerFabric, rounds: number): Promise<BenchRow[]> {
   const host = lab.host(0);
   const create = (...args: readonly string[]) => lab.docker(host, "network", "create", ...args);
   lab.docker(host, "swarm", "init", "--advertise-addr", host.address);
@@ -69,16 +110,12 @@ async function measure(lab: DockerFabric, rounds: number, warmupRounds: number):
     const peers = { bridge: counted("bridge"), overlay: counted("overlay") };
     return benchRow({ metric: name, heddle: counted("heddle"), peers });
   };
-  return {
-    bench: "docker",
-    machine: machine(),
-    rows: [
-      metric("connect_ms", connect),
-      metric("disconnect_ms", disconnect),
-      metric("start_ms", start),
-      metric("stop_ms", stop),
-    ],
-  };
+  return [
+    metric("connect_ms", connect),
+    metric("disconnect_ms", disconnect),
+    metric("start_ms", start),
+    metric("stop_ms", stop),
+  ];
 }
 
 function times(): Times {

@@ -39,14 +39,14 @@ const benches: Readonly<Record<string, Bench>> = {
     measure: async ({ rounds = "5" }) => (await import("./restart.ts")).measureRestart(Number(rounds)),
   },
   cni: {
-    title: "CNI ADD and DEL, whole processes",
-    measure: async () => (await import("./cni.ts")).measureCni(),
+    title: "CNI ADD and DEL, whole processes; and the CPU time of an ADD on a host of ten times the size",
+    options: { parts: "times,containers,ports,peers" },
+    measure: async (options) => (await import("./cni.ts")).measureCni(options),
   },
   docker: {
     title: "Docker: connecting a container, and whole starts and stops",
-    options: { rounds: "200" },
-    measure: async ({ rounds }) =>
-      (await import("./docker.ts")).measureDocker(rounds === undefined ? {} : { rounds: Number(rounds) }),
+    options: { parts: "times,growth", rounds: "200" },
+    measure: async (options) => (await import("./docker.ts")).measureDocker(options),
   },
   path: {
     title: "TCP between containers of two hosts, per path",

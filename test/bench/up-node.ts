@@ -1,7 +1,8 @@
-/** A whole node for a measurement: `heddle up` as users start it, with the CNI plugin installed for one IPv4 network. */
+/** A whole node for a measurement: `heddle up` as users start it, with the CNI plugin installed for one network. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openStore, type Store } from "../../store/index.ts";
 import { Background, ready, run } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
@@ -9,27 +10,26 @@ import { requireSandbox } from "../world.ts";
 export interface UpNode {
   readonly pid: number;
   readonly binDir: string;
+  /** Stops the node for the change, and starts it again. */
+  changeStore(change: (store: Store) => Promise<void>): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function startUpNode(network: string, pool: string): Promise<UpNode> {
+export async function startUpNode(network: string, ...pools: readonly string[]): Promise<UpNode> {
   requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-up-"));
   const heddle = join(projectRoot, "cli/heddle");
   const runDir = join(directory, "run");
   const binDir = join(directory, "bin");
   const confDir = join(directory, "net.d");
-  const node = new Background([
-    heddle,
-    "up",
-    "--run-dir",
-    runDir,
-    "--data-dir",
-    join(directory, "data"),
-    "--json",
-  ]);
-  await ready(node, 20_000);
-  run([heddle, "network", "create", network, "--pool", pool, "--run-dir", runDir]);
+  const dataDir = join(directory, "data");
+  const start = async () => {
+    const started = new Background([heddle, "up", "--run-dir", runDir, "--data-dir", dataDir, "--json"]);
+    await ready(started, 120_000);
+    return started;
+  };
+  let node = await start();
+  run([heddle, "network", "create", network, "--pool", ...pools, "--run-dir", runDir]);
   run([
     heddle,
     "cni",
@@ -44,8 +44,16 @@ export async function startUpNode(network: string, pool: string): Promise<UpNode
     confDir,
   ]);
   return {
-    pid: node.pid,
+    get pid() {
+      return node.pid;
+    },
     binDir,
+    async changeStore(change) {
+      await node.stop();
+      const store = await openStore(`sqlite:${join(dataDir, "store.sqlite")}`);
+      await change(store).finally(() => store.close());
+      node = await start();
+    },
     stop: async () => {
       await node.stop();
       rmSync(directory, { recursive: true });

@@ -42,7 +42,7 @@ export async function withProcess<T>(
 }
 
 /** Returns the CPU time of all threads, and of child processes that have ended, such as `nft`. */
-function cpuMs(pid: number): number {
+export function cpuMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   let ms = (Number(fields[13]) + Number(fields[14])) * tickMs;
   for (const thread of readdirSync(`/proc/${pid}/task`))

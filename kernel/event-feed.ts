@@ -1,21 +1,22 @@
 /**
- * One subscriber's queue of changes. It holds at most one set of topics, `entriesMax` entries and one overrun mark
+ * One subscriber's queue of changes. It holds at most one set of topics, `entriesMax` entries and links, and one overrun mark
  * between two reads, so a slow reader costs nothing. A burst is yielded `burstMs` after its first change: a veth pair causes about
  * ten notifications, and each yield costs its reader a dump.
  */
 import type { Clock } from "../base/clock/index.ts";
-import type { EntryChange, KernelEvent, KernelTopic } from "./kernel.ts";
+import type { EntryChange, KernelEvent, KernelTopic, LinkTopic } from "./kernel.ts";
 
 /** Time to collect changes before they are yielded. */
 export const burstMs = 5;
-/** Maximum number of entries that an event contains. */
-const entriesMax = 32;
+/** Maximum number of entries, and of links, that an event contains. */
+const entriesMax = 64;
 
 export class EventFeed {
   readonly #topics: ReadonlySet<KernelTopic>;
   readonly #changed = new Set<KernelTopic>();
   readonly #unlisted = new Set<KernelTopic>();
   readonly #entries: EntryChange[] = [];
+  #links = new Map<number, LinkTopic>();
   #overrun = false;
   #wake: (() => void) | undefined;
   readonly #clock: Clock;
@@ -35,6 +36,14 @@ export class EventFeed {
     this.#wake?.();
   }
 
+  changeLink(topic: LinkTopic, index: number): void {
+    if (!this.#topics.has(topic)) return;
+    this.#changed.add(topic);
+    if (this.#links.size >= entriesMax) this.#unlisted.add(topic);
+    else if (this.#links.get(index) !== "link") this.#links.set(index, topic);
+    this.#wake?.();
+  }
+
   /** Notifications were lost. */
   overrun(): void {
     this.#overrun = true;
@@ -43,6 +52,8 @@ export class EventFeed {
 
   async *events(signal: AbortSignal): AsyncGenerator<KernelEvent> {
     while (await this.#pending(signal)) {
+      const links = this.#links;
+      this.#links = new Map();
       if (this.#overrun) {
         this.#overrun = false;
         this.#changed.clear();
@@ -54,7 +65,7 @@ export class EventFeed {
         const unlisted = new Set(this.#unlisted);
         this.#unlisted.clear();
         this.#changed.clear();
-        yield { kind: "changed", topics, unlisted, entries: this.#entries.splice(0) };
+        yield { kind: "changed", topics, unlisted, links, entries: this.#entries.splice(0) };
       }
     }
   }

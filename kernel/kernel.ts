@@ -19,6 +19,7 @@ export interface RouteQuery {
   readonly protocol?: number;
   readonly table?: number;
   readonly family?: Family;
+  readonly linkIndex?: number;
 }
 
 /** The path that Linux chooses for a destination (`ip route get`). */
@@ -37,6 +38,8 @@ export interface RoutePath {
  * `nft any table` is the same for all tables. An event may also name the watched tables that have the same name in another family.
  */
 export type KernelTopic = "link" | "address" | "route" | "rule" | "neighbour" | "qdisc" | "sysctl" | NftTopic;
+
+export type LinkTopic = Extract<KernelTopic, "link" | "sysctl">;
 
 export type NftTopic = `nft ${string} ${string}`;
 
@@ -71,7 +74,9 @@ export type KernelEvent =
       readonly kind: "changed";
       readonly topics: ReadonlySet<KernelTopic>;
       readonly entries: readonly EntryChange[];
-      /** Topics with a change that `entries` does not contain. */
+      /** The indexes of the changed links. `sysctl`: only the link's settings have changed. */
+      readonly links: ReadonlyMap<number, LinkTopic>;
+      /** Topics with a change that neither `entries` nor `links` contains. */
       readonly unlisted: ReadonlySet<KernelTopic>;
     }
   | { readonly kind: "overrun" };

@@ -1,4 +1,5 @@
 /** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON, apart from `extension`. */
+import { isDeepStrictEqual } from "node:util";
 import type { Cidr, Ip, Mac, Vni } from "../base/addr/index.ts";
 import type { Isolation } from "../base/reach/index.ts";
 import type { UdpEndpoint } from "../kernel/index.ts";
@@ -231,4 +232,10 @@ export interface NodeDesired {
   /** The public addresses that are on no LAN of this node. They get a route like that of `serviceRanges`. */
   readonly publicRoutes?: readonly Cidr[];
   readonly extension?: DesiredExtension;
+}
+
+/** True if the states differ at most in what changes with the node's containers, or with time. */
+export function isSameFabric(a: NodeDesired, b: NodeDesired): boolean {
+  const ignored = { endpoints: 0, published: 0, routedOpenings: 0, leaseEndMs: 0, extension: 0 };
+  return a.extension === b.extension && isDeepStrictEqual({ ...a, ...ignored }, { ...b, ...ignored });
 }

@@ -3,6 +3,7 @@
  * host's firewall does, and those that a network refuses since it became `separate` or denies a range.
  * It loads its code at the first repair that may have let a flow in.
  */
+import { isDeepStrictEqual } from "node:util";
 import { problemRows } from "../../api/index.ts";
 import type { Ip } from "../../base/addr/index.ts";
 import { agentPart, dataplanePart } from "../../daemon/agent/index.ts";
@@ -81,8 +82,7 @@ export const gapPart = agentPart({
         reportPolicyRepair();
         if (!isRulesetReplaced) return;
         // While the networks stay the same, a search without a gap ends nothing. It only costs time.
-        const isSame = (key: keyof NodeDesired) =>
-          JSON.stringify(before?.[key]) === JSON.stringify(state[key]);
+        const isSame = (key: keyof NodeDesired) => isDeepStrictEqual(before?.[key], state[key]);
         const hasSameMachines = String(before?.floor?.machines) === String(state.floor?.machines);
         const isForPorts = isSame("networks") && hasSameMachines && !(isSame("published") && isSame("floor"));
         const hasEndpoints = state.endpoints.length > 0;

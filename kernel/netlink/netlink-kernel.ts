@@ -146,8 +146,8 @@ export class NetlinkKernel implements Kernel {
 
   /** A table without any entry so far does not exist. */
   #routesOf(family: Family, query: RouteQuery): readonly Route[] {
-    const { protocol, table } = query;
-    const entries = orNone("ENOENT", () =>
+    const { protocol, table, linkIndex } = query;
+    const entries = orNone(linkIndex === undefined ? "ENOENT" : "ENODEV", () =>
       this.#socket.dump(
         "list routes",
         messageType.getRoute,
@@ -160,6 +160,7 @@ export class NetlinkKernel implements Kernel {
       (entry) =>
         cidrFamily(entry.to) === family &&
         (protocol === undefined || entry.protocol === protocol) &&
+        (linkIndex === undefined || entry.linkIndex === linkIndex) &&
         (table === undefined || entry.table === table),
     );
   }

@@ -101,6 +101,7 @@ function writeHeader(writer: MessageWriter, family: Family, prefix: number, head
 export function writeRouteQuery(writer: MessageWriter, family: Family, query: RouteQuery): void {
   writeHeader(writer, family, 0, query.protocol === undefined ? {} : { protocol: query.protocol });
   if (query.table !== undefined) writer.attributeU32(rta.table, query.table);
+  if (query.linkIndex !== undefined) writer.attributeU32(rta.outLink, query.linkIndex);
 }
 
 export function writeRouteLookup(writer: MessageWriter, destination: Ip): void {

@@ -1,9 +1,10 @@
 /** Converts rtnetlink notifications (NETLINK_ROUTE multicast groups, rtnetlink(7)) to topics. */
+import { localTable } from "../entries.ts";
 import type { EventFeed } from "../event-feed.ts";
 import type { EntryChange, KernelTopic, NftTopic } from "../kernel.ts";
 import { isFloating, readAddress } from "./address-codec.ts";
 import { messageType } from "./constants.ts";
-import type { NetlinkMessage } from "./message-reader.ts";
+import { type NetlinkMessage, readAttributes } from "./message-reader.ts";
 import { readFdbEntry, readNeighbour } from "./neighbour-codec.ts";
 import { readRoute } from "./route-codec.ts";
 import { readRule } from "./rule-codec.ts";
@@ -12,6 +13,8 @@ import type { NotificationSource } from "./subscription.ts";
 type RouteTopic = Exclude<KernelTopic, NftTopic>;
 
 const netlinkRoute = 0;
+/** RTN_BROADCAST, RTN_ANYCAST and RTN_MULTICAST. */
+const groupRouteTypes = [3, 4, 5];
 
 /** Bits of RTNLGRP_* by topic; neighbour and FDB entries share one group. */
 const groupsOf: Readonly<Record<RouteTopic, number>> = {
@@ -58,10 +61,26 @@ export function routeSource(topics: readonly KernelTopic[], feed: EventFeed): No
       const topic = topicOfType.get(message.type);
       // Floating addresses are renewed every second.
       if (topic === "address" && isFloating(message.body)) return;
-      if (topic !== undefined) feed.change(topic, () => entryOf(message));
+      if (topic === undefined || (topic === "route" && isGroupRoute(message.body))) return;
+      // Linux keeps a neighbour for each multicast address, and reports only its end.
+      if (message.type === messageType.deleteNeighbour && !entryOf(message)) return;
+      if (topic === "link") return feed.changeLink(topic, message.body.readInt32LE(4));
+      const index = topic === "sysctl" ? settingsIndexOf(message.body) : 0;
+      if (index > 0) feed.changeLink("sysctl", index);
+      else feed.change(topic, () => entryOf(message));
     },
     lost: () => feed.overrun(),
   };
+}
+
+/** True for the broadcast, anycast and multicast routes that Linux keeps for each link and address. No dump returns them. */
+function isGroupRoute(body: Buffer): boolean {
+  return body.readUInt8(4) === localTable && groupRouteTypes.includes(body.readUInt8(7));
+}
+
+/** NETCONFA_IFINDEX follows `struct netconfmsg`. It is negative for `all` and `default`. */
+function settingsIndexOf(body: Buffer): number {
+  return readAttributes(body, 4).get(1)?.readInt32LE() ?? 0;
 }
 
 /** Returns undefined for objects that are no table entries. */

@@ -1,11 +1,15 @@
 /**
- * Spaces out the dumps that follow attachments and detachments.
+ * Spares the listeners of the kernel the notifications that follow attachments and detachments.
  *
- * Linux notifies of Heddle's own changes like of any other, and each listener then dumps tables that grow with the
- * endpoints. So while endpoints come and go, listeners wait in proportion to their number. Dumps then take the same
- * share of a core on a full node as on an empty one. A foreign change during that time is noticed that much later.
+ * Linux notifies of Heddle's own changes like of any other. Listeners skip the entries that come and go with a container's
+ * link. The work that remains may grow with the endpoints, so while endpoints come and go, listeners wait in proportion to
+ * their number. It then takes the same share of a core on a full node as on an empty one. A foreign change during that time is
+ * noticed that much later.
  */
+import { cidrFirst, hostCidr, type Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import type { EntryChange, KernelEvent } from "../../kernel/index.ts";
+import { routeProtocol } from "../entry/ownership.ts";
 import type { EndpointSpec } from "./spec.ts";
 
 export const churnLimits = {
@@ -18,6 +22,19 @@ export const churnLimits = {
 } as const;
 
 type Counted = Pick<EndpointSpec, "addresses" | "nextHops">;
+
+/** True for IPv6's link-local addresses, and for the gateways of containers. It compares text, because each pass asks for each link. */
+export function isOfEveryLink(address: Ip): boolean {
+  return address.startsWith("fe80:") || address.startsWith("169.254.1.");
+}
+
+/** True for an entry that Linux or an attachment puts on a container's link, and that means nothing beyond its link. */
+export function comesWithLink(change: EntryChange): boolean {
+  if (change.kind === "address") return isOfEveryLink(change.address.ip);
+  if (change.kind !== "route") return change.kind !== "rule";
+  const { to, protocol } = change.route;
+  return protocol === routeProtocol ? to === hostCidr(cidrFirst(to)) : isOfEveryLink(cidrFirst(to));
+}
 
 export class EndpointChurn {
   readonly #clock: Clock;
@@ -32,6 +49,11 @@ export class EndpointChurn {
   /** Records that an endpoint is attached or detached now. */
   note(): void {
     this.#untilMs = this.#clock.monotonicMs() + churnLimits.churnWindowMs;
+  }
+
+  /** True if the event has no change of the host's own addresses and routes. Its links may still have changed. */
+  isOfLinks(event: KernelEvent): boolean {
+    return event.kind === "changed" && event.unlisted.size === 0 && event.entries.every(comesWithLink);
   }
 
   /** Minimum delay of a dump for a notification that arrives now. */

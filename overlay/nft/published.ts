@@ -5,12 +5,16 @@
  *
  * NAT precedes the kernel's check for martian addresses, so a neighbour that routes 127.0.0.1 to this host would reach
  * the ports on loopback (moby/moby#45610). Incoming packets for loopback are therefore never translated.
+ *
+ * The rules are the same for any number of ports, and a port is a few elements of maps. The JSON of nft 1.0.6 has no map to an
+ * address with a port, so one map has the addresses and another the ports. A packet that finds its key in only one of them,
+ * during a change, is not translated.
  */
-import { cidrContains, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
+import { cidrContains, cidrFamily, type Family, familyOf } from "../../base/addr/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
 import { hostPrefix } from "../entry/ownership.ts";
 import { gatewayDnsRules } from "./isolation.ts";
-import { accept, chain, cidrElement, field, match, type NftObject, rule } from "./syntax.ts";
+import { accept, chain, cidrElement, field, match, type NftObject, place, rule } from "./syntax.ts";
 
 /** Hook priority by name in nft(8): dstnat. */
 const dstnatPriority = -100;
@@ -18,6 +22,48 @@ const dstnatPriority = -100;
 type PublishedInput = Pick<NodeDesired, "published" | "publicRanges"> & {
   readonly self: Pick<NodeDesired["self"], "underlay">;
 };
+
+/** A port at one address of the host precedes a port at all of them. */
+const scopes = ["at", "any"] as const;
+type Scope = (typeof scopes)[number];
+
+/** Only these families have rules and sets. */
+export function publishedFamilies(published: readonly PublishedPort[]): Family[] {
+  return ([4, 6] as const).filter((family) => published.some(({ ip }) => familyOf(ip) === family));
+}
+
+/** The sets that the other functions use. Of two ports that would take the same packet, the earlier one gets it. */
+export function publishedSets(published: readonly PublishedPort[]): NftObject[] {
+  return publishedFamilies(published).flatMap((family) => {
+    const type = `ipv${family}_addr`;
+    const ports = published.filter(({ ip }) => familyOf(ip) === family);
+    const chosen = { at: new Map<string, PublishedPort>(), any: new Map<string, PublishedPort>() };
+    for (const port of ports) {
+      const key = `${port.protocol} ${port.hostPort}`;
+      if (chosen.any.has(key)) continue;
+      if (port.hostIp === undefined) chosen.any.set(key, port);
+      else chosen.at.getOrInsert(`${port.hostIp} ${key}`, port);
+    }
+    const maps = scopes.flatMap((scope) => {
+      const keyType = [...(scope === "at" ? [type] : []), "inet_proto", "inet_service"];
+      const mapTo = (target: "ip" | "port", map: string) => {
+        const elem = [...chosen[scope].values()].map(({ hostIp, protocol, hostPort, [target]: value }) => [
+          { concat: hostIp === undefined ? [protocol, hostPort] : [hostIp, protocol, hostPort] },
+          value,
+        ]);
+        const name = mapName(family, scope, target);
+        return { map: { ...place, name, type: keyType, map, ...(elem.length > 0 && { elem }) } };
+      };
+      return [mapTo("ip", type), mapTo("port", "inet_service")];
+    });
+    const elem = [...new Set(ports.map(({ ip }) => ip))].map((ip) => ({ concat: [ip, ip] }));
+    return [...maps, { set: { ...place, name: `hairpins${family}`, type: [type, type], elem } }];
+  });
+}
+
+function mapName(family: Family, scope: Scope, target: "ip" | "port"): string {
+  return `published${family}_${scope}_${target}`;
+}
 
 /**
  * No chains when nothing is published. A published port takes neither the node's tunnels, nor the DNS of its containers,
@@ -38,7 +84,9 @@ export function publishedChains(input: PublishedInput): NftObject[] {
       ),
       ...gatewayDnsRules(name),
       ...publicAddressRules(name, input),
-      ...published.map((port) => redirect(name, port)),
+      ...publishedFamilies(published).flatMap((family) =>
+        scopes.map((scope) => redirect(name, family, scope)),
+      ),
     ];
   });
 }
@@ -56,10 +104,9 @@ function publicAddressRules(name: string, { publicRanges = [], self }: Published
 
 /** Rules for the chain `source_nat`. */
 export function publishedSources(published: readonly PublishedPort[]): NftObject[] {
-  const ips = [...new Set(published.map(({ ip }) => ip))];
-  const families = new Set(ips.map(familyOf));
+  const families = publishedFamilies(published);
   const local = loopbacks
-    .filter(([family]) => families.has(family))
+    .filter(([family]) => families.includes(family))
     .map(([family, loopback]) =>
       rule(
         "source_nat",
@@ -68,7 +115,7 @@ export function publishedSources(published: readonly PublishedPort[]): NftObject
         { masquerade: null },
       ),
     );
-  return [...ips.map(hairpin), ...local];
+  return [...families.map(hairpin), ...local];
 }
 
 /** As sources, these must not reach a container, because its reply would not leave it. */
@@ -77,26 +124,20 @@ const loopbacks = [
   [6, "::1"],
 ] as const;
 
-function hairpin(ip: Ip): NftObject {
-  const protocol = protocolOf(familyOf(ip));
-  return rule(
-    "source_nat",
-    match("==", field(protocol, "saddr"), ip),
-    match("==", field(protocol, "daddr"), ip),
-    { masquerade: null },
-  );
+function hairpin(family: Family): NftObject {
+  const ends = { concat: ["saddr", "daddr"].map((side) => field(protocolOf(family), side)) };
+  return rule("source_nat", match("==", ends, `@hairpins${family}`), { masquerade: null });
 }
 
-function redirect(name: string, { protocol, hostIp, hostPort, ip, port }: PublishedPort): NftObject {
-  const family = protocolOf(familyOf(ip));
-  const here =
-    hostIp === undefined
-      ? match("==", { meta: { key: "nfproto" } }, familyOf(ip) === 4 ? "ipv4" : "ipv6")
-      : match("==", field(family, "daddr"), hostIp);
+function redirect(name: string, family: Family, scope: Scope): NftObject {
+  const service = [{ meta: { key: "l4proto" } }, field("th", "dport")];
+  const key = { concat: scope === "at" ? [field(protocolOf(family), "daddr"), ...service] : service };
+  const lookUp = (target: "ip" | "port") => ({ map: { key, data: `@${mapName(family, scope, target)}` } });
+  const ofFamily = scope === "at" ? [] : [match("==", { meta: { key: "nfproto" } }, `ipv${family}`)];
   // A named address may belong to another machine, whose traffic the port must not take.
   const isLocal = match("==", { fib: { result: "type", flags: ["daddr"] } }, "local");
-  return rule(name, here, isLocal, match("==", field(protocol, "dport"), hostPort), {
-    dnat: { family, addr: ip, port },
+  return rule(name, ...ofFamily, isLocal, {
+    dnat: { family: protocolOf(family), addr: lookUp("ip"), port: lookUp("port") },
   });
 }
 

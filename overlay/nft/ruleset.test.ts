@@ -114,7 +114,7 @@ describe("nodeTable", () => {
     const sixth = { protocol: "tcp", hostPort: 80, ip: parseIp("fd00:1::1"), port: 8080 } as const;
     await fc.assert(
       fc.property(published, (ports) => {
-        const desired = desiredTable([web], [...ports, sixth]);
+        const desired = desiredTable([web], [...ports, { ...sixth, hostIp: parseIp("::1") }, sixth]);
         change(desired);
         expect(canonicalTable(listed())).toBe(canonicalTable(desired));
       }),
@@ -179,9 +179,17 @@ describe("nodeTable", () => {
     const port = { protocol: "tcp", hostPort: 80, ip: parseIp("10.1.0.1"), port: 8080 } as const;
     const commands = changeTable(listed(), desiredTable([web], [port]));
     const names = JSON.stringify(commands).matchAll(/"(?:name|chain)":"(\w+)"/g);
+    const maps = ["at_ip", "at_port", "any_ip", "any_port"].map((each) => `published4_${each}`);
     expect(new Set(names.map(([, name]) => name))).toEqual(
-      new Set(["source_nat", "publish", "publish_local"]),
+      new Set(["source_nat", "publish", "publish_local", "hairpins4", ...maps]),
     );
+  });
+
+  test("gives a port that two containers have to the earlier one, also at a single address", () => {
+    const first = { protocol: "tcp", hostPort: 80, ip: parseIp("10.1.0.1"), port: 8080 } as const;
+    const later = { ...first, port: 9090 };
+    const published = [first, later, { ...later, hostIp: parseIp("192.0.2.1") }];
+    expect(desiredTable([web], published)).toEqual(desiredTable([web], [first]));
   });
 
   test.each([

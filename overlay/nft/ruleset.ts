@@ -29,7 +29,7 @@ import type { NodeDesired } from "../desired.ts";
 import { nftFamily, nftTableName } from "../entry/ownership.ts";
 import { type HookInput, hookChains } from "./hooks.ts";
 import { probeDetours, untrackedProbes } from "./probes.ts";
-import { publishedChains, publishedSources } from "./published.ts";
+import { publishedChains, publishedSets, publishedSources } from "./published.ts";
 import { refusalChains } from "./refusals.ts";
 import { revokedSourceRules } from "./revoked.ts";
 import { segmentSources } from "./segment.ts";
@@ -55,6 +55,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     ...refusalChains(),
     ...sourceSets(input),
     ...floorSets(input),
+    ...publishedSets(published),
     ...arrivalChain(input),
     ...preroutingChains(input, probeDetours(input)),
     ...hookChains(input),

@@ -1,5 +1,5 @@
 /** Reads the kernel's dumps: entries with link names, which compare with the desired ones, and its families. */
-import type { Address, FdbEntry, Link, Neighbour, Route, Rule } from "../../kernel/index.ts";
+import type { Address, EntryChange, FdbEntry, Link, Neighbour, Route, Rule } from "../../kernel/index.ts";
 import type { TableEntry } from "../entry/table-entry.ts";
 
 export interface Dumps {
@@ -36,6 +36,30 @@ export function* kernelEntries(dumps: Dumps): Generator<TableEntry> {
     yield { kind: "route", route: link === undefined ? rest : { ...rest, link } };
   }
   for (const rule of dumps.rules ?? []) yield { kind: "rule", rule };
+}
+
+const indexed = new WeakMap<readonly Link[], ReadonlyMap<number, Link>>();
+
+/** Once per list of links, because each notification asks. */
+export function linksByIndex(links: readonly Link[]): ReadonlyMap<number, Link> {
+  return indexed.getOrInsertComputed(links, () => new Map(links.map((link) => [link.index, link])));
+}
+
+export function linkIndexOf(change: EntryChange): number | undefined {
+  switch (change.kind) {
+    case "address":
+      return change.address.linkIndex;
+    case "route":
+      return change.route.linkIndex;
+    case "neighbour":
+      return change.neighbour.linkIndex;
+    case "fdb":
+      return change.entry.linkIndex;
+    case "rule":
+      return undefined;
+    default:
+      return change satisfies never;
+  }
 }
 
 /**

@@ -1,14 +1,16 @@
 /**
  * The kernel's current state, as far as the plan needs it: Heddle's routes, the entries on its links, and the
  * paths to other nodes. Costs one dump per table, and no call per remote node except for its path. Paths are
- * cached while other programs' routes and addresses stay the same.
+ * cached while other programs' routes and addresses stay the same. `observeLinks` and `observeRules` renew a part of it.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
 import {
   type Address,
   type Kernel,
   type Link,
+  type LinkRef,
   localTable,
   mainTable,
   type Route,
@@ -17,6 +19,7 @@ import {
   scopeUniverse,
 } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
+import { isOfEveryLink } from "../endpoint/churn.ts";
 import {
   announcedTable,
   extensionTables,
@@ -28,7 +31,7 @@ import {
   poolTable,
   routeProtocol,
 } from "../entry/ownership.ts";
-import { type EntryTable, entryKey, metricOf, type TableEntry } from "../entry/table-entry.ts";
+import { type EntryTable, entryKey, entryLink, metricOf, type TableEntry } from "../entry/table-entry.ts";
 import { encryptedTable } from "../wireguard/index.ts";
 import { type Dumps, kernelEntries } from "./kernel-entries.ts";
 import type { PathCache } from "./path-cache.ts";
@@ -63,6 +66,11 @@ export interface HostRouting {
 /** The state of tables and links, without the host's own settings. */
 export type TablesObserved = Omit<NodeObserved, "sysctls" | "changed">;
 
+export interface Dumped extends TablesObserved {
+  /** A text that changes when another program's change may have altered a path to another node. */
+  readonly routing: string;
+}
+
 /** Linux consults it after `main`. */
 const defaultTable = 253;
 /** Priority → table of the rules that Linux starts with. */
@@ -80,8 +88,8 @@ export async function observe(
   desired: Pick<NodeDesired, "remotes">,
   cache: PathCache,
   proven: ReadonlySet<string> = noPaths,
-): Promise<TablesObserved> {
-  const [links, addresses, main, fallback, pools, announced, encrypted, local, neighbours, ...rules] =
+): Promise<Dumped> {
+  const [links, addresses, inMain, fallback, pools, announced, encrypted, local, neighbours, ...rules] =
     await Promise.all([
       kernel.links(),
       kernel.addresses(),
@@ -97,7 +105,14 @@ export async function observe(
     ]);
   const devices = links.filter((link) => isDevice(link) && link.detail.kind === "vxlan");
   const fdb = (await Promise.all(devices.map(({ index }) => kernel.fdb(index)))).flat();
-  const paths = await cache.paths(kernel, desired, foreignState(links, addresses, main, rules.flat()));
+  const main = inMain.filter(isOfUse);
+  const hostRouting = hostRoutingOf([...main, ...fallback], rules.flat());
+  const routing = JSON.stringify([
+    routableIn({ links, addresses }, hostRouting),
+    main.filter((route) => route.protocol !== routeProtocol),
+    rules.flat().filter((rule) => rule.protocol !== routeProtocol),
+  ]);
+  const paths = await cache.paths(kernel, desired, routing);
   const further = await Promise.all(Object.values(extensionTables).map((table) => kernel.routes({ table })));
   if (rules.flat().some(({ priority }) => priority === flushGuard.priority))
     further.push(
@@ -107,8 +122,76 @@ export async function observe(
     );
   const routes = [...main, ...pools, ...announced, ...encrypted, ...local, ...further.flat()];
   const dumps = { links, addresses, routes, neighbours, fdb, rules: rules.flat() };
-  const hostRouting = hostRoutingOf([...main, ...fallback], dumps.rules);
-  return { links, addresses, ...sortOut(dumps), hostRouting, paths, proven };
+  return { links, addresses, ...sortOut(dumps), hostRouting, routing, paths, proven };
+}
+
+/**
+ * Reads some links again, with all that is on them; a link that is gone may be among them. Returns undefined if a change may
+ * reach beyond them: that of a device, or of the host's own addresses and routes.
+ */
+export async function observeLinks(
+  kernel: Kernel,
+  known: Dumped,
+  refs: ReadonlySet<LinkRef>,
+): Promise<Dumped | undefined> {
+  const named = await Promise.all([...refs].map((ref) => kernel.link(ref)));
+  const fresh = new Map(named.flatMap((link) => (link ? [[link.index, link] as const] : [])));
+  const former = known.links.filter(
+    ({ index, name }) => fresh.has(index) || refs.has(index) || refs.has(name),
+  );
+  const links = [...fresh.values()];
+  const isRenamed = ({ index, name }: Link) => (fresh.get(index)?.name ?? name) !== name;
+  if ([...former, ...links].some(isDevice) || former.filter(isHostEnd).some(isRenamed)) return undefined;
+
+  const read = async <T>(of: (index: number) => Promise<readonly T[]>) =>
+    (await Promise.all(links.map(({ index }) => of(index)))).flat();
+  const addresses = await read((index) => kernel.addresses(index));
+  const routes = (await read((linkIndex) => kernel.routes({ linkIndex }))).filter(isOfUse);
+  const neighbours = await read((index) => kernel.neighbours(index));
+
+  const indexes = new Set(former.map(({ index }) => index));
+  const isOnThem = ({ linkIndex = 0 }: { readonly linkIndex?: number }) => indexes.has(linkIndex);
+  const { hostRouting } = known;
+  const before = routableIn({ links: former, addresses: known.addresses.filter(isOnThem) }, hostRouting);
+  const ofHost = routes.filter(({ table }) => table === mainTable || table === defaultTable);
+  const isLocal =
+    isDeepStrictEqual(before, routableIn({ links, addresses }, hostRouting)) &&
+    isDeepStrictEqual(hostRouting.routes.filter(isOnThem), hostRoutingOf(ofHost, []).routes) &&
+    routes.every(({ protocol, table }) => protocol !== routeProtocol || table === mainTable);
+  if (!isLocal) return undefined;
+
+  const names = new Set(former.map(({ name }) => name));
+  const entries = new Map(known.entries);
+  for (const [key, entry] of known.entries) if (names.has(entryLink(entry) ?? "")) entries.delete(key);
+  for (const [key, entry] of sortOut({ links, addresses, routes, neighbours, fdb: [] }).entries)
+    entries.set(key, entry);
+  const kept = known.links.flatMap((link) =>
+    indexes.has(link.index) ? (fresh.get(link.index) ?? []) : link,
+  );
+  const isNew = ({ index }: Link) => !indexes.has(index);
+  return {
+    ...known,
+    links: [...kept, ...links.filter(isNew)],
+    // The others stay in the order of a dump, on which the choice of a source address may depend.
+    addresses: [
+      ...known.addresses.filter((address) => !isOnThem(address) || !isOfEveryLink(address.ip)),
+      ...addresses.filter(({ ip }) => isOfEveryLink(ip)),
+    ],
+    entries,
+  };
+}
+
+/** Reads Heddle's policy rules again. */
+export async function observeRules(kernel: Kernel, known: Dumped): Promise<Dumped> {
+  const rules = (await Promise.all([kernel.rules(4), kernel.rules(6)])).flat();
+  const own = sortOut({ links: [], addresses: [], routes: [], neighbours: [], fdb: [], rules }).entries;
+  const others = known.entries.entries().filter(([, { kind }]) => kind !== "rule");
+  return { ...known, entries: new Map([...others, ...own]) };
+}
+
+/** Each link has a route to fe80::/64, which leads to no node and to no pool. */
+function isOfUse({ to, protocol }: Route): boolean {
+  return protocol === routeProtocol || !to.startsWith("fe80:");
 }
 
 function hostRoutingOf(routes: readonly Route[], rules: readonly Rule[]): HostRouting {
@@ -158,18 +241,21 @@ function isOurEntry(entry: TableEntry, ours: ReadonlySet<string>, devices: Reado
   }
 }
 
-/** A text that changes when another program's change may have altered a path to another node. */
-function foreignState(
-  links: readonly Link[],
-  addresses: readonly Address[],
-  routes: readonly Route[],
-  rules: readonly Rule[],
-): string {
-  const ours = new Set(links.filter(isOurs).map((link) => link.index));
-  return JSON.stringify([
-    links.filter((link) => !isOurs(link)).map(({ index, up }) => [index, up]),
-    addresses.filter((address) => !ours.has(address.linkIndex)),
-    routes.filter((route) => route.protocol !== routeProtocol),
-    rules.filter((rule) => rule.protocol !== routeProtocol),
-  ]);
+/**
+ * Returns the links that may carry a path to another node, and the addresses that are more than part of a link. Only policy
+ * rules can lead to a link that has neither such an address nor a route in the table `main`.
+ */
+function routableIn(
+  { links, addresses }: Pick<Dumps, "links" | "addresses">,
+  { familiesWithRules }: HostRouting,
+) {
+  const devices = new Set(links.filter(isDevice).map(({ index }) => index));
+  const chosen = addresses.filter(({ ip, linkIndex }) => !isOfEveryLink(ip) && !devices.has(linkIndex));
+  const indexes = new Set(chosen.map(({ linkIndex }) => linkIndex));
+  const mayCarry = (link: Link) =>
+    indexes.has(link.index) || (familiesWithRules.length > 0 && link.masterIndex === undefined);
+  return [
+    links.filter((link) => link.up && !isOurs(link) && mayCarry(link)).map(({ index }) => index),
+    chosen,
+  ];
 }

@@ -1,7 +1,7 @@
 /**
  * The underlay path to each remote node. The kernel decides it, so policy routing and VRFs are respected, once
- * per address instead of once per pass (path-lookup.ts). The cache is cleared when links
- * change, or addresses or routes that are not Heddle's. It has one entry per underlay address of the desired
+ * per address instead of once per pass (path-lookup.ts). The cache is cleared when a link
+ * that may carry a path changes, or an address or route that is not Heddle's. It has one entry per underlay address of the desired
  * remotes.
  */
 import type { Ip } from "../../base/addr/index.ts";

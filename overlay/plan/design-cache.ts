@@ -1,18 +1,24 @@
 /**
  * Caches the last design. On a node with 10,000 remotes a design takes a quarter of a pass, and most passes
  * concern one or two changed entries. `designNode` is pure, so its result is valid while its inputs are the
- * same. Large inputs (the desired state, the paths, the proven paths) compare by identity, the rest by content.
+ * same. The paths to other nodes stay valid even longer: while only containers come and go.
+ *
+ * The paths and the proven paths compare by identity. The rest compares by content, which is cheap for the parts that are the
+ * same objects as before.
  */
 
-import type { NodeDesired } from "../desired.ts";
+import { isDeepStrictEqual } from "node:util";
+import type { Link } from "../../kernel/index.ts";
+import { isSameFabric, type NodeDesired } from "../desired.ts";
+import { isOfEveryLink } from "../endpoint/churn.ts";
+import { isHostEnd, isOurs } from "../entry/ownership.ts";
 import type { TablesObserved } from "../observed/observed.ts";
-import { type Design, designNode } from "./design.ts";
+import { type Design, designNode, designPaths, type PathDesign } from "./design.ts";
 
 interface Last {
   readonly desired: NodeDesired;
-  readonly paths: TablesObserved["paths"];
-  readonly proven: TablesObserved["proven"];
-  readonly state: string;
+  readonly observed: Omit<TablesObserved, "entries">;
+  readonly paths: PathDesign;
   readonly design: Design;
 }
 
@@ -20,23 +26,46 @@ export class DesignCache {
   #last: Last | undefined;
 
   /** Desired states are never changed in place. */
-  design(desired: NodeDesired, observed: TablesObserved): Design {
-    // A design depends on which settings a link has, but not on their values.
-    const links = observed.links.map((link) => ({ ...link, settings: Object.keys(link.settings ?? {}) }));
-    const state = JSON.stringify([links, observed.addresses, [...observed.foreign], observed.hostRouting]);
-    const last = this.#last;
-    const { paths, proven } = observed;
-    const isSeen = last?.state === state && last.paths === paths && last.proven === proven;
-    if (isSeen && isSame(last.desired, desired)) return last.design;
-    const design = designNode(desired, observed);
-    this.#last = { desired, paths, proven, state, design };
+  design(desired: NodeDesired, tables: TablesObserved): Design {
+    const { entries: _entries, ...observed } = tables;
+    const last = this.#last && hasSamePaths(this.#last, desired, observed) ? this.#last : undefined;
+    const isSame =
+      last &&
+      areSame(last.observed.links, observed.links) &&
+      isDeepStrictEqual(last.desired.endpoints, desired.endpoints) &&
+      isDeepStrictEqual(last.desired.published, desired.published);
+    // An extension may depend on anything.
+    const paths = last && (isSame || !desired.extension) ? last.paths : designPaths(desired, tables);
+    const design = isSame ? last.design : designNode(desired, tables, paths);
+    this.#last = { desired, observed, paths, design };
     return design;
   }
 }
 
-function isSame(a: NodeDesired, b: NodeDesired): boolean {
-  if (a.self !== b.self || a.networks !== b.networks || a.remotes !== b.remotes) return false;
-  if (a.published !== b.published || a.announced !== b.announced || a.extension !== b.extension) return false;
-  if (a.serviceRanges !== b.serviceRanges || a.publicRoutes !== b.publicRoutes) return false;
-  return a.endpoints.length === b.endpoints.length && a.endpoints.every((each, i) => each === b.endpoints[i]);
+function hasSamePaths(last: Last, desired: NodeDesired, observed: Last["observed"]): boolean {
+  const before = last.observed;
+  const factsOf = ({ endpoints }: NodeDesired, { addresses, foreign, hostRouting }: Last["observed"]) => [
+    new Set(endpoints.map(({ segment }) => segment && JSON.stringify(segment.bridge))),
+    addresses.filter(({ ip }) => !isOfEveryLink(ip)),
+    foreign,
+    hostRouting,
+  ];
+  // No path to a node leads through a container's link, or through a port of another program's bridge.
+  const mayCarry = (link: Link) => !isHostEnd(link) && (link.masterIndex === undefined || isOurs(link));
+  return (
+    before.paths === observed.paths &&
+    before.proven === observed.proven &&
+    isSameFabric(last.desired, desired) &&
+    areSame(before.links.filter(mayCarry), observed.links.filter(mayCarry)) &&
+    isDeepStrictEqual(factsOf(last.desired, before), factsOf(desired, observed))
+  );
+}
+
+/** A design depends on which settings a link has, but not on their values. */
+function areSame(a: readonly Link[], b: readonly Link[]): boolean {
+  const shapeOf = (link?: Link) => ({ ...link, settings: Object.keys(link?.settings ?? {}) });
+  return (
+    a.length === b.length &&
+    a.every((link, i) => link === b[i] || isDeepStrictEqual(shapeOf(link), shapeOf(b[i])))
+  );
 }

@@ -47,13 +47,39 @@ export interface Design extends RemoteEntries {
   readonly problems: readonly KernelFailure[];
 }
 
-export function designNode(desired: NodeDesired, observed: TablesObserved): Design {
+/** An entry with its key, and the owner that a conflict names. */
+type Claim = readonly [what: string, entry: TableEntry, key: string];
+
+/** The part of a design that grows with the other nodes. */
+export interface PathDesign {
+  readonly remotes: RemoteEntries;
+  readonly claims: readonly Claim[];
+  readonly problems: readonly KernelFailure[];
+}
+
+export function designPaths(desired: NodeDesired, observed: TablesObserved): PathDesign {
+  const claims: Claim[] = [];
+  const problems: KernelFailure[] = [];
+  const put = (what: string, entry: TableEntry) => claims.push([what, entry, entryKey(entry)]);
+  return { remotes: designRemotes(desired, observed, put, problems), claims, problems };
+}
+
+const endpointClaims = new WeakMap<AttachedEndpoint, readonly Claim[]>();
+
+function claimsOf(endpoint: AttachedEndpoint): readonly Claim[] {
+  return hostEntries(endpoint).map((entry) => [`endpoint ${endpoint.hostIfname}`, entry, entryKey(entry)]);
+}
+
+export function designNode(
+  desired: NodeDesired,
+  observed: TablesObserved,
+  { remotes, ...paths }: PathDesign = designPaths(desired, observed),
+): Design {
   const entries = new Map<string, TableEntry>();
   const problems: KernelFailure[] = [];
   const hasIpv6 = kernelHasIpv6(observed.links);
-  const put = (what: string, entry: TableEntry) => {
+  const put = (what: string, entry: TableEntry, key = entryKey(entry)) => {
     if (!hasIpv6 && familyOfEntry(entry) === 6) return;
-    const key = entryKey(entry);
     const other = entries.get(key);
     if (isOvertaken(entry, observed)) problems.push(conflict(what, entry));
     else if (other === undefined) entries.set(key, entry);
@@ -67,7 +93,7 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   const endpoints = desired.endpoints.filter((endpoint) => present.has(endpoint.hostIfname));
   for (const endpoint of desired.endpoints) {
     if (!present.has(endpoint.hostIfname)) problems.push(endpointLost(endpoint));
-    else for (const entry of hostEntries(endpoint)) put(`endpoint ${endpoint.hostIfname}`, entry);
+    else for (const claim of endpointClaims.getOrInsertComputed(endpoint, claimsOf)) put(...claim);
   }
   for (const entry of loopbackRoutes(desired.published ?? [], endpoints)) put("published ports", entry);
   put("gateway", gatewayEntry);
@@ -78,7 +104,8 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   const ruled = guards.flatMap(({ kind, pools }) => (kind === "rules" ? pools : []));
   for (const entry of ruled.flatMap((pool) => poolEntries(pool, desired.self.blocks))) put("pools", entry);
   for (const entry of flushGuardEntries({ ...desired, endpoints })) put("tenants", entry);
-  const remotes = designRemotes(desired, observed, put, problems);
+  for (const claim of paths.claims) put(...claim);
+  for (const problem of paths.problems) problems.push(problem);
   for (const entry of announcedEntries(desired, observed, remotes.devices)) put("BGP", entry);
   return { entries, endpoints, ...remotes, poolGuards: guards, problems };
 }

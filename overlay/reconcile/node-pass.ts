@@ -3,8 +3,8 @@
  * - the caches of paths and design
  * - the contents of its nftables tables (own-table.ts)
  * - the time since which each host end has had no endpoint
- * - the tables as read and the design, so that a change of rulesets or settings needs no new dump, and a single lost
- *   entry returns before the next pass
+ * - the tables as read (known-tables.ts) and the design, so that a change of containers, rulesets or settings needs no new
+ *   dump, and a single lost entry returns before the next pass
  *
  * Between planning and applying, nothing is awaited except saving original settings, and only when there are
  * new ones. So a plan is never applied to endpoints that have changed since.
@@ -16,10 +16,10 @@ import {
   describeOperation,
   type EntryChange,
   type Kernel,
+  type KernelEvent,
   type KernelOperation,
-  type KernelTopic,
 } from "../../kernel/index.ts";
-import type { NodeDesired, PublishedPort } from "../desired.ts";
+import { isSameFabric, type NodeDesired, type PublishedPort } from "../desired.ts";
 import { acceptChain } from "../entry/ownership.ts";
 import { type EntryTable, entryOperation } from "../entry/table-entry.ts";
 import { changesForwarding } from "../host/forwarding.ts";
@@ -33,11 +33,13 @@ import {
 import { observeSysctls } from "../host/sysctls.ts";
 import type { FenceInput } from "../nft/fence.ts";
 import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
+import { publishedFamilies, publishedSets } from "../nft/published.ts";
 import { closureOf } from "../nft/routed-clients.ts";
 import { nodeTable } from "../nft/ruleset.ts";
 import { frameTable } from "../nft/segment.ts";
 import { transitLinks } from "../nft/transit.ts";
 import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
+import { KnownTables } from "../observed/known-tables.ts";
 import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
 import type { DirectCandidate, PathProber } from "../path/path-prober.ts";
@@ -106,12 +108,6 @@ export interface Comparison extends Pick<TablesObserved, "links" | "addresses"> 
   readonly problems: readonly KernelFailure[];
 }
 
-/** The state that a pass has read, and the desired state for which it read it. */
-interface KnownTables {
-  readonly read: TablesObserved;
-  readonly desired: NodeDesired;
-}
-
 const nodeTables = [coreTables.packets, coreTables.frames];
 
 export class NodePass {
@@ -127,11 +123,11 @@ export class NodePass {
   readonly #docker: DockerFilter;
   #last: (LastPass & Pick<NodeObserved, "proven">) | undefined;
   #poolGuards: readonly PoolGuard[] = [];
-  /** The tables, as long as nothing has changed them since the last pass. */
-  #tables: KnownTables | undefined;
+  readonly #tables: KnownTables;
 
   constructor(options: NodePassOptions) {
     this.#options = options;
+    this.#tables = new KnownTables(options.kernel, this.#paths);
     this.#packetTable = new OwnTable(options.kernel, coreTables.packets);
     this.#frameTable = new OwnTable(options.kernel, coreTables.frames);
     this.#docker = new DockerFilter(options.kernel);
@@ -142,22 +138,31 @@ export class NodePass {
     return this.#packetTable.recordingProblem ?? this.#frameTable.recordingProblem;
   }
 
-  /** True if the next pass for this desired state needs no dump. */
-  isLight(desired: NodeDesired | undefined): boolean {
-    return this.#tables !== undefined && this.#tables.desired === desired && this.#hasSameEndpoints;
+  /** True if the next pass may need no dump. */
+  get isLight(): boolean {
+    return this.#tables.isKnown;
+  }
+
+  /** Notes a new desired state. Another part may have created a link for it, whose notification is still on its way. */
+  noteDesired(before: NodeDesired | undefined, desired: NodeDesired): void {
+    if (!before || !isSameFabric(before, desired)) this.#tables.forget();
   }
 
   get #hasSameEndpoints(): boolean {
     return this.#calls !== undefined && this.#calls === this.#options.attachments.calls;
   }
 
-  /** Notes changes in the kernel that `restore` does not get. */
-  changed(topics: ReadonlySet<KernelTopic>): void {
-    for (const topic of topics)
+  /** Notes the changes in the kernel, apart from the event's entries. */
+  changed({ unlisted, links }: Extract<KernelEvent, { kind: "changed" }>): void {
+    for (const topic of unlisted)
       if (topic === tableTopic(coreTables.packets)) this.#packetTable.isStale = true;
       else if (topic === tableTopic(coreTables.frames)) this.#frameTable.isStale = true;
       else if (topic.startsWith("nft ")) this.#docker.isStale = true;
-      else if (topic !== "sysctl") this.#tables = undefined;
+      else if (topic === "sysctl") this.#tables.noteSettings();
+      else this.#tables.forget();
+    for (const [index, topic] of links)
+      if (topic === "link") this.#tables.noteLink(index);
+      else this.#tables.noteSettings(index);
   }
 
   /** True if the changes need neither a repair nor a pass. */
@@ -166,17 +171,26 @@ export class NodePass {
     return last !== undefined && changes.every((change) => isLearned(last, change));
   }
 
+  /** Leaves the changes to the next pass, apart from those for which `needsNoPass` is true. */
+  noteEntries(changes: readonly EntryChange[], needsNoPass = isLearned): void {
+    const last = this.#last;
+    for (const change of changes) {
+      if (last && isLearned(last, change)) continue;
+      if (!this.#tables.noteEntry(change) && !(last && needsNoPass(last, change))) this.#tables.forget();
+    }
+  }
+
   /** Restores the entries that these changes removed or replaced. Returns the operations and the refused ones. */
   async restore(
     changes: readonly EntryChange[],
   ): Promise<{ readonly done: number; readonly refused: number }> {
     const last = this.#last;
-    if (!last || !changes.every((change) => isUndoneByRepair(last, change))) this.#tables = undefined;
+    this.noteEntries(changes, isUndoneByRepair);
     const broken = last ? brokenEntries(last, changes, this.#hasSameEndpoints) : [];
     if (broken.length === 0) return { done: 0, refused: 0 };
     const errors = await this.#options.kernel.apply(broken.map((entry) => entryOperation("put", entry)));
     const refused = errors.filter((error) => error !== undefined).length;
-    if (refused > 0) this.#tables = undefined;
+    if (refused > 0) this.#tables.forget();
     return { done: broken.length, refused };
   }
 
@@ -198,7 +212,7 @@ export class NodePass {
   /** Reads the tables and changes nothing. Paths count as proven as they did in the last pass. */
   async compare(desired: NodeDesired): Promise<Comparison> {
     const state = await this.settings.load();
-    const observed = await this.#observe(desired, state, undefined, this.#last?.proven);
+    const observed = await this.#observe(desired, state, this.#last?.proven);
     const endpoints = this.#options.attachments.endpoints(desired.endpoints);
     const { entries: desiredEntries, problems } = this.#designs.design({ ...desired, endpoints }, observed);
     const { links, addresses, entries } = observed;
@@ -213,17 +227,18 @@ export class NodePass {
     const state = await this.settings.load();
     const wasChanged = this.#packetTable.isStale || this.#frameTable.isStale;
     const unread = await this.#refreshTables(thorough);
-    const known = !thorough && this.isLight(desired) ? this.#tables : undefined;
+    if (thorough) this.#tables.forget();
     this.#calls = attachments.calls;
-    const observed = await this.#observe(desired, state, known);
-    this.#tables = { read: observed, desired };
+    const endpoints = attachments.endpoints(desired.endpoints);
+    const tables = await this.#tables.read(desired, endpoints, this.#options.provenPaths());
+    const observed = await this.#withSettings(tables, state);
     let plan = this.#plan(desired, observed);
     const saving = this.settings.save(state, plan.operations, observed, this.#docker.closesBridges);
     if (saving) {
       await saving;
       plan = this.#plan(desired, observed);
     }
-    if (plan.operations.some(({ op }) => op !== "sysctl.put")) this.#tables = undefined;
+    this.#tables.noteOperations(plan.operations);
     const { early = [], late = [] } = Object.groupBy(plan.operations, (operation) =>
       changesForwarding(operation) ? "forwarding" : removesPoolEntry(operation) ? "late" : "early",
     );
@@ -238,6 +253,7 @@ export class NodePass {
     // Saved rules bring a timeout of their own, and the lease may have been renewed while nft loaded a table.
     const unrenewed = await this.#options.lease.catchUp(wasChanged || plan.ruleset !== undefined);
     if (unread.length + unloaded.length === 0) refused.push(...unrenewed);
+    if (entries.length > 0) this.#tables.forget();
     this.#poolGuards = plan.poolGuards;
     this.#last = { desired: plan.desiredEntries, links: observed.links, proven: observed.proven };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
@@ -282,17 +298,13 @@ export class NodePass {
     return { operations, words, problems, usesVxlan: false, observed };
   }
 
-  /** Reads only the links, which have settings of their own, if the tables are `known`. */
-  async #observe(
-    desired: NodeDesired,
-    state: HostState,
-    known?: KnownTables,
-    proven = this.#options.provenPaths(),
-  ): Promise<NodeObserved> {
+  /** Dumps the tables, and leaves those of the passes as they are. */
+  async #observe(desired: NodeDesired, state: HostState, proven = this.#options.provenPaths()) {
+    return this.#withSettings(await observe(this.#options.kernel, desired, this.#paths, proven), state);
+  }
+
+  async #withSettings(tables: TablesObserved, state: HostState): Promise<NodeObserved> {
     const { kernel } = this.#options;
-    const tables = known
-      ? { ...known.read, links: await kernel.links(), proven }
-      : await observe(kernel, desired, this.#paths, proven);
     // After a boot, the agent may start long before Docker.
     this.#docker.closesBridges ||= state.dockerClosesBridges === true;
     const changed = new Set(state.sysctls.map(([key]) => key));
@@ -325,7 +337,7 @@ export class NodePass {
   }
 
   #planRuleset(desired: NodeDesired, observed: NodeObserved, { poolGuards, devices }: Design) {
-    const { endpoints: _endpoints, leaseEndMs, ...fabric } = desired;
+    const { endpoints: _endpoints, published = [], leaseEndMs, ...fabric } = desired;
     const closure = closureOf(desired, this.#docker);
     const input = {
       ...fabric,
@@ -336,10 +348,14 @@ export class NodePass {
       isBesideDocker: this.#docker.isThere,
       closure,
     };
-    const source = { input, hasFence: leaseEndMs !== undefined };
-    const desiredTable = this.#packetTable.design(source, () => {
-      const objects = nodeTable({ ...input, ...this.#fenceOf(desired) });
+    const source = { input, families: publishedFamilies(published), hasFence: leaseEndMs !== undefined };
+    const build = () => {
+      const objects = nodeTable({ ...input, published, ...this.#fenceOf(desired) });
       return desired.extension?.table(objects) ?? objects;
+    };
+    const desiredTable = this.#packetTable.design(source, build, {
+      source: published,
+      build: () => publishedSets(published),
     });
     return { desiredTable, ofDocker: this.#docker.commands(desired, closure !== undefined) };
   }

@@ -7,8 +7,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { Kernel } from "../../kernel/index.ts";
 import type { NftObject } from "../nft/syntax.ts";
 import { type KernelFailure, problemOf } from "../problem.ts";
-import { type Table, TableKeeper, type TableName } from "../tables/index.ts";
+import { type Part, type Table, TableKeeper, type TableName } from "../tables/index.ts";
 import { jsonNotation, tablesOf } from "../tables/json-notation.ts";
+
+/** Sets of a table whose elements change often, and the data from which they are built. */
+interface ChangingSets {
+  readonly source: unknown;
+  readonly build: () => readonly NftObject[];
+}
 
 export class OwnTable {
   readonly #kernel: Kernel;
@@ -21,7 +27,13 @@ export class OwnTable {
   /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
   #spelling: { readonly listed: Table; readonly written: Table } | undefined;
   /** The last design, and the data from which it was built. */
-  #designed: { readonly tables: readonly Table[]; readonly source: object } | undefined;
+  #designed:
+    | { readonly tables: readonly Table[]; readonly source: object; readonly ofSets: unknown }
+    | undefined;
+  /** The last result of `commands`, for which a pass asks several times. */
+  #planned:
+    | { readonly current: object; readonly desired: object; readonly commands: readonly unknown[] }
+    | undefined;
   /** The count of other programs' transactions before the last listing; undefined after an own change. */
   #listedAt: number | undefined;
 
@@ -57,19 +69,28 @@ export class OwnTable {
 
   /**
    * Returns the table with the objects of `build`. With hundreds of networks, building them is most of the work of a pass. So
-   * that is left out while the kernel has the table of an equal `source`.
+   * that is left out while the kernel has the table of an equal `source`. Only the sets of `changing` are built again then.
    */
-  design(source: object, build: () => readonly NftObject[]): readonly Table[] {
+  design(source: object, build: () => readonly NftObject[], changing?: ChangingSets): readonly Table[] {
     const last = this.#designed;
-    if (last && isDeepStrictEqual(last.source, source) && this.commands(last.tables).length === 0)
-      return last.tables;
-    this.#designed = { source, tables: tablesOf(this.#name, build()) };
-    return this.#designed.tables;
+    const isKept = last && isDeepStrictEqual(last.source, source) && this.commands(last.tables).length === 0;
+    let tables = isKept ? last.tables : tablesOf(this.#name, build());
+    if (isKept && changing && !isDeepStrictEqual(last.ofSets, changing.source)) {
+      const sets = tablesOf(this.#name, changing.build())[0]?.parts ?? [];
+      const renewed = (part: Part) => sets.find(({ kind, name }) => kind === part.kind && name === part.name);
+      tables = tables.map((table) => ({ ...table, parts: table.parts.map((part) => renewed(part) ?? part) }));
+    }
+    this.#designed = { source, ofSets: changing?.source, tables };
+    return tables;
   }
 
   /** Returns the commands of `load`; none while the kernel's table is unknown. */
   commands(desired: readonly Table[]): readonly unknown[] {
-    return this.#keeper.current ? this.#keeper.plan(desired) : [];
+    const { current } = this.#keeper;
+    if (!current) return [];
+    if (this.#planned?.current !== current || this.#planned.desired !== desired)
+      this.#planned = { current, desired, commands: this.#keeper.plan(desired) };
+    return this.#planned.commands;
   }
 
   /** After a refusal, it does nothing until the table is listed again. For `beside`, see `TableKeeper.apply`. */

@@ -6,7 +6,7 @@
 import type { EntryChange, Link } from "../../kernel/index.ts";
 import { isHostEnd } from "../entry/ownership.ts";
 import { type EntryTable, entryKey, entryLink, isSameEntry, type TableEntry } from "../entry/table-entry.ts";
-import { kernelEntries } from "../observed/kernel-entries.ts";
+import { kernelEntries, linkIndexOf, linksByIndex } from "../observed/kernel-entries.ts";
 
 /** The result of the last pass. */
 export interface LastPass {
@@ -25,7 +25,7 @@ export function brokenEntries(
   hasSameEndpoints = false,
 ): TableEntry[] {
   const hostEnds = new Set(hasSameEndpoints ? [] : links.filter(isHostEnd).map(({ name }) => name));
-  const known = new Set(links.map(({ index }) => index));
+  const known = linksByIndex(links);
   const broken = new Map<string, TableEntry>();
   for (const change of changes) {
     const through = change.kind === "route" ? change.route.linkIndex : undefined;
@@ -66,8 +66,9 @@ export function isLearned({ desired, links }: LastPass, change: EntryChange): bo
 }
 
 function entriesOf(change: EntryChange, links: readonly Link[]): Iterable<TableEntry> {
+  const link = linksByIndex(links).get(linkIndexOf(change) ?? 0);
   return kernelEntries({
-    links,
+    links: link ? [link] : [],
     addresses: change.kind === "address" ? [change.address] : [],
     neighbours: change.kind === "neighbour" ? [change.neighbour] : [],
     fdb: change.kind === "fdb" ? [change.entry] : [],

@@ -116,6 +116,8 @@ export class Reconciler {
   #attempted: NodeDesired | undefined;
   #turn: Promise<unknown> = Promise.resolve();
   #next: { readonly dueMs: number; readonly timer: Timer } | undefined;
+  /** The pass of `applyNow` that has not begun. */
+  #wanted: Promise<void> | undefined;
   #fullDump: Timer | undefined;
   #thoroughNext = true;
   /** The next pass has operations because of a new desired state, or because the last one failed. */
@@ -190,6 +192,7 @@ export class Reconciler {
     this.#running = new AbortController();
     const events = this.#kernel.events(topics, this.#running.signal);
     forEachEvent("follow the kernel's changes", events, (event) => this.#onEvent(event));
+    this.#thoroughNext = true;
     this.#armFullDump();
     this.#schedule(0);
   }
@@ -201,6 +204,7 @@ export class Reconciler {
 
   /** Replaces the whole desired state. For endpoints see attachments.ts. `isApplied`: `attach` or `detach` makes the whole change. */
   setDesired(desired: NodeDesired, isApplied = false): void {
+    this.#pass.noteDesired(this.#desired, desired);
     this.#desired = desired;
     this.#isBehind = true;
     detach("reconcile the kernel's state", this.#lease.follow(desired));
@@ -239,6 +243,15 @@ export class Reconciler {
   /** Runs a thorough pass, after the current one if there is one. */
   reconcileNow(): Promise<ReconcileReport> {
     return this.#inTurn(() => this.#run(true));
+  }
+
+  /** Runs a pass without its delay, after the current one if there is one. Callers that wait together share it. */
+  applyNow(): Promise<void> {
+    this.#wanted ??= this.#inTurn(async () => {
+      this.#wanted = undefined;
+      await this.#run(this.#thoroughNext || !this.#running);
+    });
+    return this.#wanted;
   }
 
   /** Runs the pass that is due without its delay, and returns the first problem that remains. Retries keep their pace. */
@@ -306,10 +319,10 @@ export class Reconciler {
   async #onEvent(event: KernelEvent): Promise<void> {
     if (event.kind === "overrun") this.#thoroughNext = true;
     else {
-      this.#pass.changed(event.unlisted);
+      this.#pass.changed(event);
       // A running pass may add desired entries, so the changes are judged after it.
       const isIrrelevant = async () => this.#pass.areIrrelevant(event.entries);
-      if (event.unlisted.size === 0 && (await this.#inTurn(isIrrelevant))) return;
+      if (event.unlisted.size + event.links.size === 0 && (await this.#inTurn(isIrrelevant))) return;
       if (event.entries.length > 0) await this.#inTurn(() => this.#putBack(event));
     }
     this.#scheduleOnChange(
@@ -321,7 +334,7 @@ export class Reconciler {
   /** Shortens an outage; the next pass checks everything. Leaves entries alone that another program keeps changing. */
   async #putBack({ topics, entries }: Extract<KernelEvent, { kind: "changed" }>): Promise<void> {
     // Entries that went with their link need the pass, which restores the link first.
-    if (!this.#running || this.#pace.isSlowed || topics.has("link")) return this.#pass.changed(topics);
+    if (!this.#running || this.#pace.isSlowed || topics.has("link")) return this.#pass.noteEntries(entries);
     try {
       const { done, refused } = await this.#pass.restore(entries);
       if (done > refused) this.#pace.repaired();
@@ -350,7 +363,7 @@ export class Reconciler {
   }
 
   #scheduleOnChange(mayBeChurn: boolean): void {
-    const isLight = !this.#thoroughNext && this.#pass.isLight(this.#desired);
+    const isLight = !this.#thoroughNext && this.#pass.isLight;
     const delayMs = this.#pace.delayMs(this.#clock.monotonicMs(), isLight);
     this.#schedule(mayBeChurn ? Math.max(delayMs, this.churn.delayMs) : delayMs);
   }

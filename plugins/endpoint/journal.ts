@@ -13,6 +13,7 @@ export class EndpointJournal {
   readonly #store: Store;
   readonly #endpointsMax: number;
   readonly #entries = new Map<string, Endpoint>();
+  #listed: readonly Endpoint[] | undefined;
 
   private constructor(store: Store, endpointsMax: number) {
     this.#store = store;
@@ -32,8 +33,10 @@ export class EndpointJournal {
     return this.#entries.get(keyOf(ref));
   }
 
+  /** Returns the same array until an entry changes. */
   list(): readonly Endpoint[] {
-    return [...this.#entries.values()];
+    this.#listed ??= [...this.#entries.values()];
+    return this.#listed;
   }
 
   /** @throws ENDPOINT_LIMIT for a new one when the node is full */
@@ -51,12 +54,13 @@ export class EndpointJournal {
   async put(endpoint: Endpoint): Promise<void> {
     const key = keyOf(endpoint.request);
     await this.#write(putRecord(key, endpoint));
-    this.#entries.set(key, endpoint);
+    this.hold(endpoint);
   }
 
   /** Changes the entry in memory only; on disk it stays as it is. */
   hold(endpoint: Endpoint): void {
     this.#entries.set(keyOf(endpoint.request), endpoint);
+    this.#listed = undefined;
   }
 
   /**
@@ -67,10 +71,11 @@ export class EndpointJournal {
     const key = keyOf(ref);
     const entry = this.#entries.get(key);
     this.#entries.delete(key);
+    this.#listed = undefined;
     try {
       await this.#write({ op: "delete", key });
     } catch (error) {
-      if (entry && !this.#entries.has(key)) this.#entries.set(key, entry);
+      if (entry && !this.#entries.has(key)) this.hold(entry);
       throw error;
     }
   }

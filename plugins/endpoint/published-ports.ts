@@ -69,17 +69,28 @@ export function assertPortsFree(
       { details: { protocol: port.protocol, port: port.hostPort } },
     );
   };
-  for (const port of requestedPorts(request)) {
+  const requested = requestedPorts(request);
+  if (requested.length === 0) return;
+  // A range of ports would otherwise cost its size times the ports of the node.
+  const ofDocker = Map.groupBy(elsewhere, ({ hostPort }) => hostPort);
+  const claims = Map.groupBy(
+    endpoints.flatMap((other) => claimedPorts(other).map((claimed) => ({ other, claimed }))),
+    ({ claimed }) => claimed.hostPort,
+  );
+  for (const port of requested) {
     const listener = reserved?.(port);
     if (listener) refuse(port, listener);
-    if (elsewhere.some((other) => collides(other, port))) refuse(port, "a Docker container");
-    const holder = endpoints.find(
-      (other) =>
-        other.request.containerId !== request.containerId &&
-        claimedPorts(other).some((each) => collides(each, port)) &&
-        (other.phase !== "attached" || other.link === undefined || netnsExists(other.link.netns)),
-    );
-    if (holder) refuse(port, `container ${showEndpoint(holder.request)}`);
+    if (ofDocker.get(port.hostPort)?.some((other) => collides(other, port)))
+      refuse(port, "a Docker container");
+    const holder = claims
+      .get(port.hostPort)
+      ?.find(
+        ({ other, claimed }) =>
+          other.request.containerId !== request.containerId &&
+          collides(claimed, port) &&
+          (other.phase !== "attached" || other.link === undefined || netnsExists(other.link.netns)),
+      );
+    if (holder) refuse(port, `container ${showEndpoint(holder.other.request)}`);
   }
 }
 
@@ -117,10 +128,19 @@ export function requestedPorts({ form }: AttachRequest): readonly PublishedPort[
   return form.kind === "interface" ? resolvePorts(form.ports ?? [], everyAddress) : [];
 }
 
-function portsOf({ request: { form }, addresses }: CompleteEndpoint): readonly PublishedPort[] {
+/** Each change of an endpoint asks for the ports of all others. The same objects also make later comparisons cheap. */
+const resolved = new WeakMap<CompleteEndpoint, readonly PublishedPort[]>();
+
+function portsOf(endpoint: CompleteEndpoint): readonly PublishedPort[] {
+  const { form } = endpoint.request;
   if (form.kind !== "interface" || !form.ports) return [];
-  const ips = addresses.map(({ ip }) => ip);
-  return resolvePorts(form.ports, ips);
+  const { ports } = form;
+  return resolved.getOrInsertComputed(endpoint, ({ addresses }) =>
+    resolvePorts(
+      ports,
+      addresses.map(({ ip }) => ip),
+    ),
+  );
 }
 
 /** Returns the ports published for each address of a container: those requested for its family. */

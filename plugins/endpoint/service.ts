@@ -47,6 +47,7 @@ export class EndpointService {
   readonly #operations: OperationQueue;
   readonly #limits: EndpointLimits;
   readonly #listeners = new Listeners<[EndpointChange]>();
+  readonly #published = new WeakMap<readonly Endpoint[], readonly PublishedPort[]>();
   readonly #attacher: Attacher;
   readonly #detacher: Detacher;
 
@@ -185,7 +186,7 @@ export class EndpointService {
 
   /** Host ports published for attached containers. */
   published(): readonly PublishedPort[] {
-    return publishedPorts(this.list());
+    return this.#published.getOrInsertComputed(this.list(), publishedPorts);
   }
 
   /** For a plugin that publishes ports itself, and finds the open sockets by binding their ports. */

@@ -70,7 +70,7 @@ test("an upgrade keeps the container's ports and the tenant's name", async () =>
   await restart("server");
   await restart("agent");
   expect(api("catalog/service/db")).not.toContain("24229");
-  expect(h1.run(["nft", "list", "ruleset"])).toMatch(/tcp dport 24229 dnat/);
+  expect(h1.run(["nft", "list", "ruleset"])).toMatch(/tcp \. 24229 : 10\.61\./);
   await expect.poll(db).toMatch(/^10\.61\./);
 });
 

@@ -152,7 +152,7 @@ export class Dataplane {
     teardown.add("reconciler", () => reconciler.stop());
     const onPublished = async () => {
       changes.notify();
-      await reconciler.reconcileNow();
+      await reconciler.applyNow();
     };
     const tenants = endpointTenants(position, ipam);
     const endpoints = await openEndpoints({ ...options, position, ipam, tenants, reconciler, onPublished });
@@ -264,7 +264,7 @@ export class Dataplane {
   /** Resolves when the packet filter has all current published ports. */
   async republish(): Promise<void> {
     this.apply();
-    await this.reconciler.reconcileNow();
+    await this.reconciler.applyNow();
   }
 
   /** Resolves when the kernel admits the pools of the containers whose interfaces other plugins create. */

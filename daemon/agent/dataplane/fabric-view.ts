@@ -3,6 +3,7 @@
  * parsed once per change. An invalid record is skipped and counted, so that one damaged record never stops a node's
  * routes.
  */
+import { isDeepStrictEqual } from "node:util";
 import { type Cidr, hostCidr, type Ip, privateRanges } from "../../../base/addr/index.ts";
 import {
   readTenant,
@@ -187,12 +188,25 @@ function closureOf(network: NetworkRecord): FabricNetwork["routedClients"] {
   return network.closedByDefault ? "auto" : "beside-docker";
 }
 
+/** The last result of `fabricOf` for each view, because each container that comes or goes asks again. */
+const fabrics = new WeakMap<
+  FabricView,
+  { readonly self: FabricSelf; readonly fabric: Omit<NodeDesired, "endpoints"> }
+>();
+
 /** Returns the desired kernel state of this node; endpoints come from the node itself. */
 export function desiredOf(
   view: FabricView,
   self: FabricSelf,
   endpoints: NodeDesired["endpoints"],
 ): NodeDesired {
+  const last = fabrics.get(view);
+  const fabric = last && isDeepStrictEqual(last.self, self) ? last.fabric : fabricOf(view, self);
+  fabrics.set(view, { self, fabric });
+  return { ...fabric, endpoints };
+}
+
+function fabricOf(view: FabricView, self: FabricSelf): Omit<NodeDesired, "endpoints"> {
   const networks = [...view.networks.values()].map((network): FabricNetwork => {
     const { name, pools, backend, masquerade, policy, separate } = network;
     const tenant = tenantOfNetwork(network);
@@ -226,7 +240,6 @@ export function desiredOf(
     self: { ...self, blocks },
     networks,
     remotes,
-    endpoints,
     tunnelPorts: tunnelPortsOf(view, self.name),
     ...(view.isRaised && { isRaised: true, siteRanges: privateRanges }),
     ...untrustedNodes(view, self.name),

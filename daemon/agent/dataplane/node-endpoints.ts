@@ -74,9 +74,10 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
       ),
     segment: async (name) => {
       const { view, self } = position;
+      const record = view.networks.get(name);
+      if (!record || !hasSegment(record)) return undefined;
       const network = desiredOf(view, self, []).networks.find((each) => each.name === name);
-      if (!network || !hasSegment(network)) return undefined;
-      return segmentOf(network, self, await underlayMtu.read(self));
+      return network && segmentOf(network, self, await underlayMtu.read(self));
     },
     pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
     tenants: options.tenants,

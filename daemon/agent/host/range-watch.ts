@@ -23,6 +23,7 @@ import {
 } from "../../../host/index.ts";
 import type { UsedRange } from "../../../ipam/index.ts";
 import type { Kernel, Route } from "../../../kernel/index.ts";
+import type { EndpointChurn } from "../../../overlay/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
@@ -99,11 +100,11 @@ export class RangeWatch {
   }
 
   /** Watches until `close`. */
-  follow(churn: { readonly delayMs: number } = { delayMs: 0 }): void {
+  follow(churn?: Pick<EndpointChurn, "delayMs" | "isOfLinks">): void {
     const events = this.#options.kernel.events(["address", "route"], this.#ending.signal);
-    forEachEvent("watch the host's ranges", events, () =>
-      this.#runner.requestIn(Math.max(paceMs, churn.delayMs)),
-    );
+    forEachEvent("watch the host's ranges", events, (event) => {
+      if (!churn?.isOfLinks(event)) this.#runner.requestIn(Math.max(paceMs, churn?.delayMs ?? 0));
+    });
     this.#runner.start();
   }
 

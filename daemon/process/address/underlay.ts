@@ -18,7 +18,7 @@ import { detach, forEachEvent } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { type Problem, wordsOf } from "../../../base/problems/index.ts";
-import { type Address, chosenRoute, type Kernel } from "../../../kernel/index.ts";
+import { type Address, chosenRoute, type Kernel, type KernelEvent } from "../../../kernel/index.ts";
 import { underlayLimits } from "../limits.ts";
 import type { Log } from "../log.ts";
 import { type AddressRecord, noRecord, readAddressRecord, writeAddressRecord } from "./address-record.ts";
@@ -41,6 +41,8 @@ export interface NodeUnderlayOptions {
   readonly role?: "node" | "server";
   readonly log: Pick<Log, "info" | "warn">;
 }
+
+type Churn = { readonly delayMs: number; isOfLinks?(event: KernelEvent): boolean };
 
 type Choice = UnderlayChoice & Pick<AddressRecord, "link">;
 
@@ -66,7 +68,9 @@ export class NodeUnderlay {
   #isConfirmed = false;
   /** Monotonic time of the loss; undefined while the host has the addresses. */
   #lostAtMs: number | undefined;
-  #churn: { readonly delayMs: number } | undefined;
+  /** The indexes of the links that had an address beyond their link at the last check. */
+  #addressed = new Set<number>();
+  #churn: Churn | undefined;
 
   /** @throws DAEMON_OPTION_INVALID when the host has addresses, but has never had the one to be advertised */
   static async open(options: NodeUnderlayOptions): Promise<NodeUnderlay> {
@@ -152,14 +156,16 @@ export class NodeUnderlay {
   }
 
   /** Watches until `close`. A further call only replaces `churn`. */
-  follow(churn = this.#churn ?? { delayMs: 0 }): void {
+  follow(churn: Churn = this.#churn ?? { delayMs: 0 }): void {
     const isFollowing = this.#churn !== undefined;
     this.#churn = churn;
     if (isFollowing) return;
     const events = this.#options.kernel.events(["address", "route", "link"], this.#ending.signal);
-    forEachEvent("follow the machine's address", events, () =>
-      this.#runner.requestIn(Math.max(settleMs, this.#churn?.delayMs ?? 0)),
-    );
+    forEachEvent("follow the machine's address", events, (event) => {
+      const isOfOthers = event.kind === "changed" && this.#addressed.isDisjointFrom(event.links);
+      if (isOfOthers && this.#churn?.isOfLinks?.(event)) return;
+      this.#runner.requestIn(Math.max(settleMs, this.#churn?.delayMs ?? 0));
+    });
     this.#runner.requestIn(0);
   }
 
@@ -224,6 +230,7 @@ export class NodeUnderlay {
     const { kernel, clock, advertise } = this.#options;
     const all = await kernel.addresses();
     this.#present = all.map(({ ip }) => ip);
+    this.#addressed = new Set(all.flatMap(({ ip, linkIndex }) => (isLinkLocal(ip) ? [] : linkIndex)));
     const kept = this.#addresses.filter((ip) => this.has(ip));
     const hasCurrent = !isLoopback(this.#addresses[0]) && kept.length === this.#addresses.length;
     const isFixed = advertise !== undefined;

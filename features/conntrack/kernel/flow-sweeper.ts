@@ -58,7 +58,7 @@ export class FlowSweeper {
   readonly #options: FlowSweeperOptions;
   readonly #services = new Map<Ip, ServiceAddress>();
   #translations: Translations;
-  #published: ReadonlyMap<string, PublishedPort> = new Map();
+  #published: ReadonlySet<PublishedPort> = new Set();
   #nodeAddresses: readonly Ip[] = [];
   #ranges: readonly Cidr[];
   #pending: Sweep | undefined = { ended: nothingEnded(), filters: undefined };
@@ -106,9 +106,14 @@ export class FlowSweeper {
     this.end(this.#nodeAddresses.filter((ip) => !fabric.includes(ip)));
     this.#nodeAddresses = fabric;
     const before = this.#published;
-    this.#published = new Map(published.map((port) => [JSON.stringify(port), port]));
-    const withdrawn = [...before].filter(([key]) => !this.#published.has(key)).map(([, port]) => port);
-    const opened = [...this.#published].filter(([key]) => !before.has(key)).map(([, port]) => port);
+    this.#published = new Set(published);
+    // Most ports are the same objects as before, and need no comparison of their content.
+    const byContent = (ports: ReadonlySet<PublishedPort>) =>
+      new Map(ports.values().map((port) => [JSON.stringify(port), port]));
+    const gone = byContent(before.difference(this.#published));
+    const added = byContent(this.#published.difference(before));
+    const withdrawn = [...gone].filter(([key]) => !added.has(key)).map(([, port]) => port);
+    const opened = [...added].filter(([key]) => !gone.has(key)).map(([, port]) => port);
     this.#translations = {
       ...this.#translations,
       pools: networks.flatMap(({ pools }) => pools),

@@ -54,9 +54,10 @@ export function addKernelRoutes(ns: MemoryNamespace, address: Address): void {
     const to = cidrFromIp(ip, prefix);
     entries.push({ to, type: "unicast", table: mainTable, ...made, ...source, ...metric, ...scope });
   }
-  for (const entry of entries)
+  for (const entry of entries) {
     if (!ns.routes.has(routeKey(entry))) ns.routes.set(routeKey(entry), normalRoute(entry));
-  ns.changed("route");
+    ns.changedEntry("route", { kind: "route", route: normalRoute(entry), gone: false });
+  }
 }
 
 /**
@@ -71,6 +72,7 @@ export function dropRoutesFrom(ns: MemoryNamespace, address: Address): void {
     entry.protocol === kernelProtocol &&
     entry.linkIndex === linkIndex &&
     ((entry.to === hostCidr(ip) && entry.table === localTable) || entry.to === connected);
-  if (dropEntries(ns.routes, (entry) => brought(entry) || (!isElsewhere && entry.source === ip)))
-    ns.changed("route");
+  for (const route of ns.routes.values().filter(brought))
+    ns.changedEntry("route", { kind: "route", route, gone: true });
+  dropEntries(ns.routes, (entry) => brought(entry) || (!isElsewhere && entry.source === ip));
 }

@@ -25,5 +25,5 @@ export function fdbKey(entry: Pick<FdbEntry, "linkIndex" | "mac" | "destination"
 export function ruleKey(rule: Rule): string {
   const { family, priority, from = "", to = "", fwmark = 0, fwmask = 0xffffffff, table, protocol } = rule;
   const suppressed = rule.suppressPrefix ?? "";
-  return `${family} ${priority} ${from} ${to} ${fwmark}/${fwmask} ${table} ${protocol} ${suppressed}`;
+  return `${family} ${priority} ${from} ${to} ${fwmark}/${fwmask} ${table} ${protocol} ${suppressed} ${rule.inLink ?? ""}`;
 }

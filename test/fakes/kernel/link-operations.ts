@@ -84,7 +84,7 @@ function add(
     ...(end.alias ? { alias: end.alias } : {}),
     detail,
   });
-  ns.changed("link");
+  ns.changedLink("link", link.index);
   return link;
 }
 
@@ -111,7 +111,7 @@ export function changeLink(ns: MemoryNamespace, op: LinkChangeOperation, find: F
   if (alias === "") delete link.alias;
   else if (alias !== undefined) link.alias = alias;
   if (up !== undefined) setUp(link, up);
-  link.namespace.changed("link");
+  link.namespace.changedLink("link", link.index);
 }
 
 function changeLocal(link: MemoryLink, local: Ip, op: KernelOperation): void {
@@ -150,7 +150,7 @@ function moveLink(link: MemoryLink, target: MemoryNamespace, name: string, op: K
   setUp(link, false);
   forgetRows(link);
   link.namespace.links.delete(link.index);
-  link.namespace.changed("link");
+  link.namespace.changedLink("link", link.index);
   leaveBridge(link);
   const { namespace: _old, index, ...fields } = link;
   const moved = target.addLink(fields, index);
@@ -167,7 +167,7 @@ export function deleteLink(link: MemoryLink): void {
       if (other.masterIndex === index) leaveBridge(other);
       if (other.detail.kind === "vxlan" && other.detail.underlayIndex === index) deleteLink(other);
     }
-    ns.changed("link");
+    ns.changedLink("link", index);
   }
 }
 
@@ -175,7 +175,7 @@ function forgetRows(link: MemoryLink): void {
   const { namespace: ns, index } = link;
   const isOurs = (entry: { readonly linkIndex?: number }) => entry.linkIndex === index;
   for (const address of [...ns.addresses.values()].filter(isOurs)) dropAddress(ns, address);
-  if (dropEntries(ns.routes, isOurs)) ns.changed("route");
+  dropEntries(ns.routes, isOurs);
   if (dropEntries(ns.neighbours, isOurs)) ns.changed("neighbour");
   if (dropEntries(ns.fdb, isOurs)) ns.changed("neighbour");
 }
@@ -184,7 +184,7 @@ export function setUp(link: MemoryLink, up: boolean): void {
   if (link.up === up) return;
   const { namespace: ns, index } = link;
   link.up = up;
-  ns.changed("link");
+  ns.changedLink("link", index);
   const addresses = [...ns.addresses.values()].filter((address) => address.linkIndex === index);
   if (up) {
     for (const address of addresses) addKernelRoutes(ns, address);
@@ -194,8 +194,8 @@ export function setUp(link: MemoryLink, up: boolean): void {
   const isLocal = (table: number, protocol: number) => table === 255 && protocol === kernelProtocol;
   const isLost = (linkIndex: number | undefined, table: number, protocol: number) =>
     linkIndex === index && !isLocal(table, protocol);
-  if (dropEntries(ns.routes, (entry) => isLost(entry.linkIndex, entry.table, entry.protocol)))
-    ns.changed("route");
+  // As for IPv4 in Linux, only the link's notification reports this.
+  dropEntries(ns.routes, (entry) => isLost(entry.linkIndex, entry.table, entry.protocol));
   if (dropEntries(ns.neighbours, (entry) => entry.linkIndex === index && !entry.proxy))
     ns.changed("neighbour");
 }
@@ -203,5 +203,5 @@ export function setUp(link: MemoryLink, up: boolean): void {
 function dropAddress(ns: MemoryNamespace, address: Address): void {
   ns.addresses.delete(`${address.linkIndex} ${address.ip}/${address.prefix}`);
   dropRoutesFrom(ns, address);
-  ns.changed("address");
+  ns.changedEntry("address", { kind: "address", address, gone: true });
 }

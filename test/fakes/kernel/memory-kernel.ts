@@ -81,7 +81,7 @@ export class MemoryKernel implements Kernel {
       fields.mac ?? (`02:00:00:00:00:${(this.#ns.links.size + 16).toString(16)}` as Link["mac"] & {});
     const detail = { kind: "other", type: "device" } as const;
     const link = this.#ns.addLink({ name, mac, mtu: fields.mtu ?? 1500, up: fields.up ?? true, detail });
-    this.#ns.changed("link");
+    this.#ns.changedLink("link", link.index);
     return link.index;
   }
 
@@ -114,10 +114,11 @@ export class MemoryKernel implements Kernel {
   }
 
   async routes(query: RouteQuery = {}): Promise<readonly Route[]> {
-    const { protocol, table, family } = query;
+    const { protocol, table, family, linkIndex } = query;
     return [...this.#ns.routes.values()].filter(
       (entry) =>
         (protocol === undefined || entry.protocol === protocol) &&
+        (linkIndex === undefined || entry.linkIndex === linkIndex) &&
         (table === undefined || entry.table === table) &&
         (family === undefined || familyOfRoute(entry) === family),
     );

@@ -95,6 +95,10 @@ export class MemoryNamespace {
     for (const feed of this.feeds) if (!except?.has(feed)) feed.change(topic);
   }
 
+  changedLink(topic: "link" | "sysctl", index: number): void {
+    for (const feed of this.feeds) feed.changeLink(topic, index);
+  }
+
   /** Notifies every feed of one entry. */
   changedEntry(topic: KernelTopic, entry: EntryChange): void {
     for (const feed of this.feeds) feed.change(topic, () => entry);

@@ -184,7 +184,7 @@ function sourceOn(ns: MemoryNamespace, linkIndex: number, family: 4 | 6): Ip | u
 
 export function putRule(ns: MemoryNamespace, { rule }: RuleOperation): void {
   ns.rules.set(ruleKey(rule), rule);
-  ns.changed("rule");
+  ns.changedEntry("rule", { kind: "rule", rule, gone: false });
 }
 
 /** Like Linux, treats a missing selector as any, and deletes the first match. */
@@ -194,9 +194,10 @@ export function deleteRule(ns: MemoryNamespace, { rule }: RuleOperation): void {
     rule.priority === existing.priority &&
     rule.table === existing.table &&
     rule.protocol === existing.protocol &&
-    (["from", "to", "fwmark", "fwmask", "suppressPrefix"] as const).every(
+    (["from", "to", "inLink", "fwmark", "fwmask", "suppressPrefix"] as const).every(
       (field) => rule[field] === undefined || rule[field] === existing[field],
     );
   const first = ns.rules.values().find(matches);
-  if (first && ns.rules.delete(ruleKey(first))) ns.changed("rule");
+  if (first && ns.rules.delete(ruleKey(first)))
+    ns.changedEntry("rule", { kind: "rule", rule: first, gone: true });
 }

@@ -9,10 +9,11 @@ import { refusal } from "../../../kernel/refusal.ts";
 /** The part of a namespace that its settings depend on. */
 interface SysctlScope {
   readonly sysctls: Map<string, string>;
-  readonly links: ReadonlyMap<number, { readonly name: string }>;
+  readonly links: ReadonlyMap<number, { readonly name: string; readonly index: number }>;
   readonly hasIpv6: boolean;
   linkNamed(name: string): unknown;
   changed(topic: "sysctl"): void;
+  changedLink(topic: "sysctl", index: number): void;
 }
 
 const trees = new Set(["core", "ipv4", "ipv6", "netfilter", "bridge"]);
@@ -62,7 +63,8 @@ export function putSysctl(ns: SysctlScope, path: readonly string[], value: strin
     for (const each of ns.links.values()) ns.sysctls.delete(`${tree}/conf/${each.name}/${name}`);
     ns.sysctls.set(`${tree}/conf/default/${name}`, value);
   }
-  if (directory === "conf") ns.changed("sysctl");
+  const index = ns.links.values().find((each) => each.name === link)?.index;
+  if (directory === "conf") index === undefined ? ns.changed("sysctl") : ns.changedLink("sysctl", index);
 }
 
 const forward4 = "ipv4/ip_forward";

@@ -101,7 +101,8 @@ test.each([
       expect(rows[reads.indexOf("links")]).toBe(0);
       return [...rows, JSON.stringify(writes.mock.calls).length];
     };
-    const [small, large] = [await costAt(5), await costAt(50)];
+    const small = await costAt(5);
+    const large = await costAt(50);
     for (const [at, cost] of large.entries()) expect(cost).toBeLessThanOrEqual(small[at] ?? 0);
   },
 );

@@ -31,7 +31,8 @@ export async function measureHostGrowth(chosen: readonly Growth[]): Promise<Benc
   ip("link add eth0 type veth peer name uplink", "link set eth0 up", "link set uplink up");
   ip("address add 192.0.2.1/24 dev eth0", "route add default via 192.0.2.254");
   for (const growth of chosen) {
-    const [small, large] = [await measureHost(growth, hostSizes[0]), await measureHost(growth, hostSizes[1])];
+    const small = await measureHost(growth, hostSizes[0]);
+    const large = await measureHost(growth, hostSizes[1]);
     rows.push(tenfoldRow(`add_beside_${growth}`, small.add, large.add));
     if (growth !== "ports") rows.push(tenfoldRow(`other_veth_beside_${growth}`, small.veth, large.veth));
   }

@@ -100,7 +100,8 @@ test.each([
 });
 
 test("a port loses no connection while other ports change, or while its rule of release 0.10.0 comes and goes", async () => {
-  const [host, container] = [parseIp("192.0.2.1"), parseIp("192.0.2.3")];
+  const host = parseIp("192.0.2.1");
+  const container = parseIp("192.0.2.3");
   for (const address of [host, container]) run(["ip", "address", "add", address, "dev", "lo"]);
   const kernel = openKernel();
   onTestFinished(() => kernel.close());

@@ -129,7 +129,7 @@ describe("a reply", () => {
         async function* chunks() {
           for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
         }
-        expect(await Array.fromAsync(itemsOf(chunks(), bytes.length))).toEqual(JSON.parse(`${bytes}`));
+        expect(await Array.fromAsync(itemsOf(chunks(), bytes.length, Error))).toEqual(JSON.parse(`${bytes}`));
       }),
     );
   });

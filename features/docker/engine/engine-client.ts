@@ -291,15 +291,14 @@ export class EngineClient {
     const response = await this.#get(path, signal, kind);
     const entries: T[] = [];
     try {
-      for await (const item of itemsOf(response, bodyBytesMax)) {
+      for await (const item of itemsOf(response, bodyBytesMax, (why) => unreadable(path, why))) {
         const entry = parse(item);
-        if (entry === undefined) throw new SyntaxError("it has an unreadable entry");
+        if (entry === undefined) throw unreadable(path, "it has an unreadable entry");
         if (entries.push(entry) > listEntriesMax)
-          throw new RangeError(`it has over ${listEntriesMax} entries`);
+          throw unreadable(path, `it has over ${listEntriesMax} entries`);
       }
     } catch (cause) {
-      if (cause instanceof SyntaxError || cause instanceof RangeError)
-        throw unreadable(path, cause.message, cause);
+      if (cause instanceof FabricError) throw cause;
       throw this.#unreachable(path, cause);
     }
     return entries;

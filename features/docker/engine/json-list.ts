@@ -1,10 +1,15 @@
 /** Divides a JSON array into its items while it arrives, so that the memory depends on the largest item and not on their number. */
+import { parseJson } from "../../../base/text/index.ts";
 
 const [quote, backslash, comma, openList, closeList, openObject, closeObject] = Buffer.from('"\\,[]{}');
 const space = 0x20;
 
-/** Yields the parsed items. @throws SyntaxError unless the chunks are one whole array, RangeError for an item that is too large */
-export async function* itemsOf(chunks: AsyncIterable<Buffer>, itemBytesMax: number): AsyncGenerator<unknown> {
+/** Yields the parsed items. @throws the result of `refusal` unless the chunks are one whole array of items within the limit */
+export async function* itemsOf(
+  chunks: AsyncIterable<Buffer>,
+  itemBytesMax: number,
+  refusal: (why: string) => Error,
+): AsyncGenerator<unknown> {
   let parts: Buffer[] = [];
   let bytes = 0;
   let depth = 0;
@@ -14,7 +19,7 @@ export async function* itemsOf(chunks: AsyncIterable<Buffer>, itemBytesMax: numb
   const keep = (part: Buffer) => {
     parts.push(part);
     bytes += part.length;
-    if (bytes > itemBytesMax) throw new RangeError(`an entry is longer than ${itemBytesMax} bytes`);
+    if (bytes > itemBytesMax) throw refusal(`an entry is longer than ${itemBytesMax} bytes`);
   };
   for await (const chunk of chunks) {
     let start = 0;
@@ -25,19 +30,27 @@ export async function* itemsOf(chunks: AsyncIterable<Buffer>, itemBytesMax: numb
         isEscaped = !isEscaped && byte === backslash;
       } else if (depth === 0) {
         if (byte <= space) continue;
-        if (byte !== openList || state !== "before") throw new SyntaxError("it is not a list");
-        [depth, state, start] = [1, "first", at + 1];
+        if (byte !== openList || state !== "before") throw refusal("it is not a list");
+        depth = 1;
+        state = "first";
+        start = at + 1;
       } else if (depth === 1 && (byte === comma || byte === closeList)) {
         keep(chunk.subarray(start, at));
         const text = Buffer.concat(parts).toString();
-        if (byte === comma || state === "further" || text.trim() !== "") yield JSON.parse(text);
-        [parts, bytes, start] = [[], 0, at + 1];
-        [depth, state] = byte === comma ? [1, "further"] : [0, "after"];
+        const item = parseJson(text);
+        if (item !== undefined) yield item;
+        else if (byte === comma || state === "further" || text.trim() !== "")
+          throw refusal("an entry is not JSON");
+        parts = [];
+        bytes = 0;
+        start = at + 1;
+        state = byte === comma ? "further" : "after";
+        if (state === "after") depth = 0;
       } else if (byte === quote) inString = true;
       else if (byte === openList || byte === openObject) depth++;
       else if (byte === closeList || byte === closeObject) depth--;
     }
     if (depth > 0) keep(chunk.subarray(start));
   }
-  if (state !== "after") throw new SyntaxError("it is not a whole list");
+  if (state !== "after") throw refusal("it is not a whole list");
 }

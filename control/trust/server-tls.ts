@@ -18,7 +18,7 @@ export interface ServerTls {
 export const serverName = "server.heddle";
 
 /** The name in ALPN of the links between servers (../server/calls/revision-link.ts). */
-export const revisionsProtocol = "heddle-revisions";
+export const revisionsProtocol = "revisions/1";
 
 export function serverTls(authority: string, own?: Pick<NodeCertificate, "key" | "chain">): ServerTls {
   return {

@@ -51,17 +51,19 @@ export class HostClient extends ApiClient {
   }
 }
 
-/** Waits until the metric `heddle.reads.by-majority` has the value at all of these servers. */
+/** Waits until the metric `heddle.etcd.reads-by-majority` has the value at all of these servers. */
 export async function untilByMajority(
   cluster: ProductionCluster,
   value: 0 | 1,
   servers = cluster.fabric.servers,
 ) {
-  await waitFor(`heddle.reads.by-majority to be ${value}`, () => isByMajority(cluster, value, servers));
+  await waitFor(`heddle.etcd.reads-by-majority to be ${value}`, () => isByMajority(cluster, value, servers));
 }
 
 async function isByMajority(cluster: ProductionCluster, value: 0 | 1, servers: readonly Host[]) {
-  const values = servers.map((host) => new HostClient(cluster, host).metric(/^heddle_reads_by_majority/));
+  const values = servers.map((host) =>
+    new HostClient(cluster, host).metric(/^heddle_etcd_reads_by_majority/),
+  );
   return (await Promise.all(values)).every((each) => each === value);
 }
 

@@ -36,16 +36,16 @@ async function reset(host: Host): Promise<void> {
 /** Returns the ports of the member that answer a client with the files of this directory. */
 function portsOpenTo(from: Host, directory: string, { address }: Host): number[] {
   const identity = ["--cert", join(directory, "member.pem"), "--key", join(directory, "member.key")];
-  const ask = (port: number) => [
-    "curl",
-    "-skf",
-    "--http1.1",
-    "-m",
-    "5",
-    ...identity,
-    `https://${address}:${port}/version`,
-  ];
-  return [8504, 8505].filter((port) => from.tryRun(ask(port)).status === 0);
+  const curl = ["curl", "-skf", "-m", "5", ...identity];
+  // The port for clients serves only gRPC. The request is one empty message.
+  const grpc = ["--http2", "-H", "Content-Type: application/grpc", "--data-binary", "@-", "-o", "/dev/null"];
+  const asks = {
+    8504: [...grpc, `https://${address}:8504/etcdserverpb.Maintenance/Status`],
+    8505: ["--http1.1", `https://${address}:8505/version`],
+  };
+  const isOpen = (port: 8504 | 8505) =>
+    from.tryRun([...curl, ...asks[port]], { input: "\0".repeat(5) }).status === 0;
+  return ([8504, 8505] as const).filter(isOpen);
 }
 
 /** The servers keep their processes, and each of them writes and reads. */

@@ -84,8 +84,13 @@ export class ReadMajority {
   }
 
   metrics(): Metric[] {
-    const help = "1 while a majority of the servers confirms reads, and 0 while etcd does";
-    return [gauge("heddle.etcd.reads-by-majority", help, Number(this.majority.term !== undefined))];
+    return [
+      gauge(
+        "heddle.etcd.reads-by-majority",
+        "1 while a majority of the servers confirms reads, and 0 while etcd does",
+        Number(this.majority.term !== undefined),
+      ),
+    ];
   }
 
   #dial(server: ServerEntry) {

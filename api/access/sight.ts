@@ -73,7 +73,8 @@ export class Sight implements Viewer {
   }
 
   assert(...[resource, name, required]: Question): void {
-    if (!this.#record(resource, name, required)) throw this.#rights.denied(resource, name, required);
+    this.#record(resource, name, required);
+    this.#rights.assert(resource, name, required);
   }
 
   allowsReadingUnder(prefix: string): boolean {

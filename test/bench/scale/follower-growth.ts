@@ -77,7 +77,7 @@ export function measureRender(): Promise<BenchRow[]> {
   });
 }
 
-/** What the first view of the web UI costs its server: to open it, and to keep it open while a check changes twice a second. */
+/** Measures the server's cost of opening the web UI's first view, and of keeping it open while a check changes twice a second. */
 export function measurePage(): Promise<BenchRow[]> {
   const routes = [
     "status",

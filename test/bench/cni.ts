@@ -46,7 +46,7 @@ export async function measureCni(options: OwnOptions): Promise<BenchResult> {
 
 async function measureTimes(): Promise<BenchRow[]> {
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-cni-"));
-  const agent = await startUpNode(network, "10.92.0.0/16");
+  const agent = await startUpNode(network, ["10.92.0.0/16"]);
   const sides = { heddle: heddleSide(agent.binDir), peer: peerSide(directory) };
   const spawnMs: number[] = [];
   try {

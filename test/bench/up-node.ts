@@ -3,19 +3,24 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openStore, type Store } from "../../store/index.ts";
-import { Background, ready, run } from "../lab/command.ts";
+import { Background, ready, runAsync } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
 
 export interface UpNode {
   readonly pid: number;
   readonly binDir: string;
-  /** Stops the node for the change, and starts it again. */
-  changeStore(change: (store: Store) => Promise<void>): Promise<void>;
+  /** Stops the node, and starts it again. Its store can be changed in between. */
+  restart(change?: (store: Store) => Promise<void>): Promise<void>;
   stop(): Promise<void>;
 }
 
-export async function startUpNode(network: string, ...pools: readonly string[]): Promise<UpNode> {
+/** @param within a command that runs `heddle up` in its own process, such as `nsenter` or `env` */
+export async function startUpNode(
+  network: string,
+  pools: readonly string[],
+  within: readonly string[] = [],
+): Promise<UpNode> {
   requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-up-"));
   const heddle = join(projectRoot, "cli/heddle");
@@ -24,34 +29,38 @@ export async function startUpNode(network: string, ...pools: readonly string[]):
   const confDir = join(directory, "net.d");
   const dataDir = join(directory, "data");
   const start = async () => {
-    const started = new Background([heddle, "up", "--run-dir", runDir, "--data-dir", dataDir, "--json"]);
+    const started = new Background([
+      ...within,
+      heddle,
+      "up",
+      "--run-dir",
+      runDir,
+      "--data-dir",
+      dataDir,
+      "--json",
+    ]);
     await ready(started, 120_000);
     return started;
   };
   let node = await start();
-  run([heddle, "network", "create", network, "--pool", ...pools, "--run-dir", runDir]);
-  run([
-    heddle,
-    "cni",
-    "install",
-    "--network",
-    network,
-    "--run-dir",
-    runDir,
-    "--bin-dir",
-    binDir,
-    "--conf-dir",
-    confDir,
-  ]);
+  for (const args of [
+    ["network", "create", network, "--pool", ...pools],
+    ["cni", "install", "--network", network, "--bin-dir", binDir, "--conf-dir", confDir],
+  ]) {
+    const { status, stderr } = await runAsync([heddle, ...args, "--run-dir", runDir]);
+    if (status !== 0) throw new Error(`heddle ${args.join(" ")}: ${stderr}`);
+  }
   return {
     get pid() {
       return node.pid;
     },
     binDir,
-    async changeStore(change) {
+    async restart(change) {
       await node.stop();
-      const store = await openStore(`sqlite:${join(dataDir, "store.sqlite")}`);
-      await change(store).finally(() => store.close());
+      if (change) {
+        const store = await openStore(`sqlite:${join(dataDir, "store.sqlite")}`);
+        await change(store).finally(() => store.close());
+      }
       node = await start();
     },
     stop: async () => {

@@ -62,8 +62,17 @@ export async function withProcess<T>(
 
 /** Returns the CPU time of all threads, and of child processes that have ended, such as `nft`. */
 export function cpuMs(pid: number): number {
+  return threadsCpuMs(pid) + endedChildrenCpuMs(pid);
+}
+
+/** Linux rounds this time down to ticks. */
+export function endedChildrenCpuMs(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-  let ms = (Number(fields[13]) + Number(fields[14])) * tickMs;
+  return (Number(fields[13]) + Number(fields[14])) * tickMs;
+}
+
+export function threadsCpuMs(pid: number): number {
+  let ms = 0;
   for (const thread of readdirSync(`/proc/${pid}/task`))
     ms += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10) / 1e6;
   return ms;

@@ -10,7 +10,7 @@ import { cpuMsOf, growthRow, withDaemon } from "./daemon.ts";
 
 /** Adds containers through the CNI plugin, one after another. */
 export async function measureContainers(): Promise<BenchRow[]> {
-  const node = await startUpNode("bench", "10.92.0.0/16");
+  const node = await startUpNode("bench", ["10.92.0.0/16"]);
   const input = JSON.stringify({ cniVersion: "1.0.0", name: "bench", type: "heddle" });
   const cni = (command: string, id: string) => {
     const env = {

@@ -63,6 +63,8 @@ export class FilledHost {
       CNI_CONTAINERID: id,
       CNI_NETNS: `/run/netns/${id}`,
       CNI_IFNAME: "eth0",
+      // The container gets a name in DNS.
+      CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAME=${id}`,
       CNI_PATH: this.node.binDir,
     };
     const port = { hostPort: 10_000 + this.#count, containerPort: 80, protocol: "tcp" };

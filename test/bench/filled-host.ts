@@ -1,6 +1,7 @@
 /** A host in its own network namespace, with `heddle up`, containers and peers. Its fast path is on, as after `heddle init`. */
+import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { promisify } from "node:util";
 import { ipamKeys } from "../../ipam/plan/records.ts";
 import { nodesPrefix } from "../../registry/index.ts";
 import { parseRecord, putRecord, type Store } from "../../store/index.ts";
@@ -20,7 +21,7 @@ const network = "bench";
 const warmupStarts = 25;
 
 export class FilledHost {
-  readonly node: UpNode;
+  readonly #node: UpNode;
   readonly #name: string;
   readonly #size: HostSize;
   #count = 0;
@@ -39,25 +40,48 @@ export class FilledHost {
     const within = ["nsenter", `--net=/run/netns/${name}`, "env", "HEDDLE_FAST_PATH=true"];
     const node = await startUpNode(network, ["10.0.0.0/16", "fd92::/64"], within);
     const host = new FilledHost(name, size, node);
-    await node.restart((store) => addPeers(store, size.peers));
-    await host.#fill(size.containers - warmupStarts);
-    await node.restart();
-    await host.#fill(size.containers);
+    await host.#fill(size.containers - warmupStarts, 16);
+    await node.changeStore((store) => addPeers(store, size.peers));
+    await host.#fill(warmupStarts, 1);
     return host;
   }
 
   private constructor(name: string, size: HostSize, node: UpNode) {
     this.#name = name;
     this.#size = size;
-    this.node = node;
+    this.#node = node;
   }
 
   get pid(): number {
-    return this.node.pid;
+    return this.#node.pid;
   }
 
-  addContainer(): void {
-    const id = this.#newNamespace();
+  addContainer(): Promise<void> {
+    return this.#fill(1, 1);
+  }
+
+  /** Adds a container to a bridge, as Docker does. */
+  addOtherVeth(): void {
+    const id = this.#idOf(this.#newNamespaces(1)[0] ?? 0);
+    ip(this.#name, `link add v${id} master docker0 up type veth peer name eth0 netns ${id}`);
+    ip(id, "link set eth0 up");
+  }
+
+  /** The namespaces end with the sandbox. */
+  stop(): Promise<void> {
+    return this.#node.stop();
+  }
+
+  async #fill(count: number, concurrency: number): Promise<void> {
+    const numbers = this.#newNamespaces(count).values();
+    const work = async () => {
+      for (const number of numbers) await this.#attach(number);
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+  }
+
+  async #attach(number: number): Promise<void> {
+    const id = this.#idOf(number);
     const env = {
       CNI_COMMAND: "ADD",
       CNI_CONTAINERID: id,
@@ -65,45 +89,39 @@ export class FilledHost {
       CNI_IFNAME: "eth0",
       // The container gets a name in DNS.
       CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAME=${id}`,
-      CNI_PATH: this.node.binDir,
+      CNI_PATH: this.#node.binDir,
     };
-    const port = { hostPort: 10_000 + this.#count, containerPort: 80, protocol: "tcp" };
+    const port = { hostPort: 10_000 + number, containerPort: 80, protocol: "tcp" };
     const runtimeConfig = { portMappings: this.#size.hasPorts ? [port] : [] };
-    const input = JSON.stringify({ cniVersion: "1.0.0", name: network, type: "heddle", runtimeConfig });
-    run([join(this.node.binDir, "heddle")], { env, input });
+    const call = promisify(execFile)(join(this.#node.binDir, "heddle"), { env });
+    call.child.stdin?.end(
+      JSON.stringify({ cniVersion: "1.0.0", name: network, type: "heddle", runtimeConfig }),
+    );
+    await call.catch((cause: { readonly stdout: string }) => {
+      throw new Error(`CNI ADD of ${id}: ${cause.stdout}`, { cause });
+    });
   }
 
-  /** Adds a container to a bridge, as Docker does. */
-  addOtherVeth(): void {
-    const id = this.#newNamespace();
-    ip(this.#name, `link add v${id} master docker0 up type veth peer name eth0 netns ${id}`);
-    ip(id, "link set eth0 up");
+  #newNamespaces(count: number): number[] {
+    const numbers = Array.from({ length: count }, () => this.#count++);
+    run(["ip", "-batch", "-"], { input: numbers.map((each) => `netns add ${this.#idOf(each)}\n`).join("") });
+    return numbers;
   }
 
-  /** The namespaces end with the sandbox. */
-  stop(): Promise<void> {
-    return this.node.stop();
-  }
-
-  async #fill(containers: number): Promise<void> {
-    while (this.#count < containers) {
-      this.addContainer();
-      await nextTurn();
-    }
-  }
-
-  #newNamespace(): string {
-    const id = `${this.#name}-${this.#count++}`;
-    run(["ip", "netns", "add", id]);
-    return id;
+  #idOf(number: number): string {
+    return `${this.#name}-${number}`;
   }
 }
 
-/** Stores nodes that never connect, with one block each. */
+/** Stores nodes that never connect, with one free block each. */
 async function addPeers(store: Store, count: number): Promise<void> {
   const [item] = (await store.range(ipamKeys.network(network))).items;
   const networkCreatedAtMs = item && parseRecord<{ readonly createdAtMs: number }>(item).createdAtMs;
-  for (const [i, { name, prefixes, ...identity }] of fabricOf(count).remotes.entries()) {
+  const claimed = new Set((await store.range("ipam/blocks/")).items.map(({ key }) => key));
+  const free = fabricOf(count + claimed.size).remotes.filter(({ prefixes }) =>
+    prefixes.every(({ cidr }) => !claimed.has(ipamKeys.block(network, cidr))),
+  );
+  for (const [i, { name, prefixes, ...identity }] of free.slice(0, count).entries()) {
     const id = `00000000-0000-4000-8000-${i.toString(16).padStart(12, "0")}`;
     const fabric = { ...identity, epoch: 1 };
     const record = {

@@ -34,7 +34,7 @@ export async function measureHostGrowth(chosen: readonly Growth[]): Promise<Benc
   const sizes = [...new Set(chosen.flatMap((growth) => compared[growth]))];
   const hosts = await Promise.all(sizes.map((size, i) => FilledHost.open(`host${i}`, size)));
   try {
-    const measure = (change: (host: FilledHost) => void) =>
+    const measure = (change: (host: FilledHost) => unknown) =>
       Promise.all(hosts.map((host) => cpuMsPerChange(host.pid, () => change(host))));
     const costs = {
       add: await measure((host) => host.addContainer()),

@@ -10,8 +10,8 @@ import { requireSandbox } from "../world.ts";
 export interface UpNode {
   readonly pid: number;
   readonly binDir: string;
-  /** Stops the node, and starts it again. Its store can be changed in between. */
-  restart(change?: (store: Store) => Promise<void>): Promise<void>;
+  /** Stops the node for the change, and starts it again. */
+  changeStore(change: (store: Store) => Promise<void>): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -55,12 +55,10 @@ export async function startUpNode(
       return node.pid;
     },
     binDir,
-    async restart(change) {
+    async changeStore(change) {
       await node.stop();
-      if (change) {
-        const store = await openStore(`sqlite:${join(dataDir, "store.sqlite")}`);
-        await change(store).finally(() => store.close());
-      }
+      const store = await openStore(`sqlite:${join(dataDir, "store.sqlite")}`);
+      await change(store).finally(() => store.close());
       node = await start();
     },
     stop: async () => {

@@ -37,7 +37,7 @@ export type {
   TenantFloor,
   TunnelPorts,
 } from "./desired.ts";
-export type { EndpointChurn } from "./endpoint/churn.ts";
+export { comesWithLink, type EndpointChurn } from "./endpoint/churn.ts";
 export { withdrawEndpoint } from "./endpoint/detach.ts";
 export { prefixOf } from "./endpoint/entries.ts";
 export type { ContainerRouting, DefaultRoute } from "./endpoint/routing.ts";

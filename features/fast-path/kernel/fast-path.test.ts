@@ -295,6 +295,22 @@ describe("a notification alone", () => {
     );
   });
 
+  test("serves a new container and drops a former one, without a dump of the links", async () => {
+    await restart({ clock: withoutPeriods });
+    const dumps = vi.spyOn(kernel, "links");
+    addContainer("spare");
+    onTestFinished(() => void sh("ip netns delete spare"));
+    await expect.poll(() => fastPath.status.containers).toBe(3);
+    expect(dumps).not.toHaveBeenCalled();
+    expect(await removeFastPath(kernel, {}, true)).toContain(
+      "detach the BPF program heddle_arrive from hdspare",
+    );
+    dumps.mockClear();
+    sh("ip link delete hdspare");
+    await expect.poll(() => fastPath.status.containers).toBe(2);
+    expect(dumps).not.toHaveBeenCalled();
+  });
+
   test("keeps a renamed link out, if its chain has followed it", async () => {
     addUplink("wan0");
     sh("ip address add 192.0.2.1/24 dev wan0");

@@ -1,7 +1,7 @@
 /**
  * Keeps the fast path in place: the table that offers flows, the setting of conntrack, and the programs on links that come
  * and go. A pass runs at the start, after each change of the host, and every minute. It steps aside for all that it does
- * not know (placement.ts), and for the whole host while a pass fails.
+ * not know (placement.ts), and for the whole host while a pass fails. A pass for a container's link reads only that link.
  *
  * The cache holds no state of Heddle. It forgets all flows after each change that this process makes to the kernel, before
  * the author of the change continues, and shortly after others change links or routes.
@@ -24,7 +24,13 @@ import {
 } from "./conntrack-settings.ts";
 import { type FirewallReading, FirewallWatch } from "./firewall-watch.ts";
 import { type CacheCounts, FlowCache } from "./flow-cache.ts";
-import { type HostFacts, readHostFacts } from "./host-facts.ts";
+import {
+  changesMoreThanLinks,
+  type HostFacts,
+  type LinkTables,
+  readHostFacts,
+  tablesAfter,
+} from "./host-facts.ts";
 import { fastPathLimits } from "./limits.ts";
 import { type Placement, planPlacement } from "./placement.ts";
 import { offerTable } from "./table.ts";
@@ -51,7 +57,7 @@ export interface FastPathStatus
 
 const loopbackIndex = 1;
 const offersTopic = tableTopic(declared.tables.offers);
-const passTopics: readonly KernelTopic[] = ["link", "address", "qdisc", offersTopic];
+const topics: readonly KernelTopic[] = ["link", "address", "qdisc", "route", "rule", offersTopic];
 
 export class FastPath {
   readonly #options: FastPathOptions;
@@ -127,7 +133,7 @@ export class FastPath {
       unsubscribe?.();
       for (const timer of timers) timer.cancel();
     });
-    const events = kernel.events([...passTopics, "route", "rule"], signal);
+    const events = kernel.events(topics, signal);
     forEachEvent("follow the host for the fast path", events, (event) => this.#onEvent(event));
   }
 
@@ -158,8 +164,10 @@ export class FastPath {
     const has = (topic: KernelTopic) => event.kind === "overrun" || event.topics.has(topic);
     if (has(offersTopic)) this.#table.invalidate();
     if (has("link")) this.#firewall.onLinksChanged();
-    if (!passTopics.some(has)) return;
-    await this.#inTurn(() => this.#pass());
+    if (event.kind === "changed" && event.links.size === 0 && !changesMoreThanLinks(event)) return;
+    await this.#inTurn(async () =>
+      this.#pass(this.#facts && (await tablesAfter(event, this.#facts, this.#options.kernel))),
+    );
     await new Promise<void>((resolve) =>
       this.#options.clock.setTimer(fastPathLimits.fastPathPauseMs, resolve),
     );
@@ -206,10 +214,10 @@ export class FastPath {
     if (!isCurrent) await this.#pass();
   }
 
-  async #pass(): Promise<void> {
+  async #pass(known?: LinkTables): Promise<void> {
     const { kernel, former, underlay, onChanged } = this.#options;
     const isOwn = (id: number) => linkHooks.some((hook) => this.#cache.program(hook).id === id);
-    const facts = await readHostFacts(kernel, this.#control, this.#firewall, underlay(), isOwn);
+    const facts = await readHostFacts(kernel, this.#control, this.#firewall, underlay(), isOwn, known);
     const placement = planPlacement(facts);
     const isKnown = placement.unknowns.every(({ reach }) => reach.kind !== "host");
     if (!isKnown) this.#setActive(false);

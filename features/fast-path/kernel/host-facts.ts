@@ -1,6 +1,7 @@
 /** Reads what the placement depends on, and notices the changes that Linux does not announce. */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { Kernel, Link, TrafficControl } from "../../../kernel/index.ts";
+import type { Kernel, KernelEvent, Link, TrafficControl } from "../../../kernel/index.ts";
+import { comesWithLink } from "../../../overlay/index.ts";
 import { linkHooks, programsOn } from "./attachments.ts";
 import { isRelaxed, optionalSysctl } from "./conntrack-settings.ts";
 import type { FirewallWatch } from "./firewall-watch.ts";
@@ -11,16 +12,59 @@ export interface HostFacts extends PlacementInput {
   isCurrent(): Promise<boolean>;
 }
 
-/** @throws KERNEL_REFUSED */
+/** The facts whose dumps grow with the containers. */
+export type LinkTables = Pick<PlacementInput, "links" | "addresses" | "qdiscs">;
+
+/**
+ * Returns the tables after an event, and reads only the links that it names. The result lacks the changes that no placement
+ * depends on: link-local addresses, gateways, and the qdisc `noqueue`. Returns undefined if the event needs dumps.
+ * @throws KERNEL_REFUSED
+ */
+export async function tablesAfter(
+  event: KernelEvent,
+  known: LinkTables,
+  kernel: Pick<Kernel, "link">,
+): Promise<LinkTables | undefined> {
+  if (event.kind === "overrun" || changesMoreThanLinks(event)) return undefined;
+  const fresh = (await Promise.all(event.links.keys().map((index) => kernel.link(index)))).filter(
+    (link) => link !== undefined,
+  );
+  // Linux does not announce the default qdisc of a link that comes up. These kinds have none.
+  if (!fresh.every(({ detail }) => detail.kind === "veth" || detail.kind === "bridge")) return undefined;
+  const others = known.links.filter(({ index }) => !event.links.has(index));
+  const isLeft = ({ linkIndex }: { readonly linkIndex: number }) =>
+    !event.links.has(linkIndex) || fresh.some(({ index }) => index === linkIndex);
+  return {
+    links: [...others, ...fresh].sort((a, b) => a.index - b.index),
+    addresses: known.addresses.filter(isLeft),
+    qdiscs: known.qdiscs.filter(isLeft),
+  };
+}
+
+export function changesMoreThanLinks({
+  unlisted,
+  entries,
+}: Extract<KernelEvent, { kind: "changed" }>): boolean {
+  return (
+    unlisted.values().some((topic) => topic !== "route" && topic !== "rule") ||
+    entries.some((entry) => entry.kind === "address" && !comesWithLink(entry))
+  );
+}
+
+/** Dumps the tables unless they are `known`. @throws KERNEL_REFUSED */
 export async function readHostFacts(
   kernel: Kernel,
   control: TrafficControl,
   firewall: FirewallWatch,
   underlay: readonly Ip[],
   isOwn: (programId: number) => boolean,
+  known?: LinkTables,
 ): Promise<HostFacts> {
-  const links = await kernel.links();
-  const addresses = await kernel.addresses();
+  const tables = known ?? {
+    links: await kernel.links(),
+    addresses: await kernel.addresses(),
+    qdiscs: control.qdiscs(),
+  };
   const callsNetfilter = await doBridgesCallNetfilter(kernel);
   const stackPrograms = control.stackPrograms();
   /** Only the facts that the placement has asked for are read again. */
@@ -36,10 +80,8 @@ export async function readHostFacts(
       return ids.length > 1 || (!ids.every(isOwn) && control.attached(index, hook) === undefined);
     });
   return {
-    links,
-    addresses,
+    ...tables,
     underlay,
-    qdiscs: control.qdiscs(),
     unknownRules: [
       ...firewall.unknownRules,
       ...stackPrograms.map((name) => ({

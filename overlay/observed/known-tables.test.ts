@@ -11,6 +11,7 @@ import type { NodeDesired } from "../desired.ts";
 import { putSetting } from "../endpoint/settings.ts";
 import type { AttachedEndpoint } from "../endpoint/spec.ts";
 import { gateway6, hostInterfaceName, routeProtocol } from "../entry/ownership.ts";
+import { DesignCache } from "../plan/design-cache.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 
 const addressesOf = (number: number) =>
@@ -106,6 +107,19 @@ test.each([
     for (const [at, cost] of large.entries()) expect(cost).toBeLessThanOrEqual(small[at] ?? 0);
   },
 );
+
+test.each([false, true])("a start needs no whole plan (with a port: %s)", async (isPublished) => {
+  const { reconciler, clock, toggle } = await node(2, [web], isPublished);
+  await toggle(0);
+  await clock.advance(10_000);
+  const designs = vi.spyOn(DesignCache.prototype, "design");
+  onTestFinished(() => designs.mockRestore());
+  await toggle(1);
+  await clock.advance(10_000);
+  expect(designs).not.toHaveBeenCalled();
+  const { words, ruleset } = await reconciler.dryRun();
+  expect({ words, ruleset }).toEqual({ words: [] });
+});
 
 test("passes without a dump leave nothing to repair, whatever happens to the links of containers", async () => {
   const tenants = [

@@ -162,12 +162,15 @@ export async function observeLinks(
 
   const names = new Set(former.map(({ name }) => name));
   const entries = new Map(known.entries);
-  for (const [key, entry] of known.entries) if (names.has(entryLink(entry) ?? "")) entries.delete(key);
+  if (names.size > 0)
+    known.entries.forEach((entry, key) => {
+      if (names.has(entryLink(entry) ?? "")) entries.delete(key);
+    });
   for (const [key, entry] of sortOut({ links, addresses, routes, neighbours, fdb: [] }).entries)
     entries.set(key, entry);
-  const kept = known.links.flatMap((link) =>
-    indexes.has(link.index) ? (fresh.get(link.index) ?? []) : link,
-  );
+  const kept = known.links
+    .filter(({ index }) => !indexes.has(index) || fresh.has(index))
+    .map((link) => fresh.get(link.index) ?? link);
   const isNew = ({ index }: Link) => !indexes.has(index);
   return {
     ...known,

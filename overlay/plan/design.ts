@@ -111,7 +111,7 @@ export function designNode(
 }
 
 /** True when another program's route to the same destination takes the place of Heddle's or precedence over it. */
-function isOvertaken(entry: TableEntry, { foreign }: Pick<TablesObserved, "foreign">): boolean {
+export function isOvertaken(entry: TableEntry, { foreign }: Pick<TablesObserved, "foreign">): boolean {
   if (entry.kind !== "route" || entry.route.table !== mainTable) return false;
   const metric = foreign.get(entry.route.to);
   return metric !== undefined && metric <= metricOf(entry.route);

@@ -5,6 +5,7 @@
  * - the time since which each host end has had no endpoint
  * - the tables as read (known-tables.ts) and the design, so that a change of containers, rulesets or settings needs no new
  *   dump, and a single lost entry returns before the next pass
+ * - the last plan, so that the plan for a container's start covers only its link (local-plan.ts)
  *
  * Between planning and applying, nothing is awaited except saving original settings, and only when there are
  * new ones. So a plan is never applied to endpoints that have changed since.
@@ -32,19 +33,19 @@ import {
 } from "../host/host-state.ts";
 import { observeSysctls } from "../host/sysctls.ts";
 import type { FenceInput } from "../nft/fence.ts";
-import { type HostBridge, hostBridges, hostFacts } from "../nft/host-facts.ts";
+import { type HostBridge, type HostFacts, hostBridges, hostFacts } from "../nft/host-facts.ts";
 import { publishedFamilies, publishedSets } from "../nft/published.ts";
 import { closureOf } from "../nft/routed-clients.ts";
 import { nodeTable } from "../nft/ruleset.ts";
 import { frameTable } from "../nft/segment.ts";
-import { transitLinks } from "../nft/transit.ts";
+import { type TransitLinks, transitLinks } from "../nft/transit.ts";
 import { kernelHasIpv6 } from "../observed/kernel-entries.ts";
 import { KnownTables } from "../observed/known-tables.ts";
 import { type NodeObserved, observe, type TablesObserved } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
 import type { DirectCandidate, PathProber } from "../path/path-prober.ts";
-import type { Design } from "../plan/design.ts";
 import { DesignCache } from "../plan/design-cache.ts";
+import { type BasePlan, planLocal } from "../plan/local-plan.ts";
 import { orphanLinks, planDesign } from "../plan/plan.ts";
 import { removesPoolEntry } from "../plan/pool-entries.ts";
 import type { PoolGuard } from "../pool-guard.ts";
@@ -83,6 +84,13 @@ interface Planned extends Omit<NodePlan, "words"> {
   /** The part of `ruleset` for Docker's tables. */
   readonly ofDocker: readonly unknown[];
   readonly poolGuards: readonly PoolGuard[];
+  /** Absent if the next plan must be a whole one. */
+  readonly base: Base | undefined;
+}
+
+/** No local plan changes the facts of the host's own links. */
+interface Base extends BasePlan {
+  readonly host: HostFacts & { readonly transit: TransitLinks };
 }
 
 export interface NodePassOptions {
@@ -122,6 +130,7 @@ export class NodePass {
   #calls: number | undefined;
   readonly #docker: DockerFilter;
   #last: (LastPass & Pick<NodeObserved, "proven">) | undefined;
+  #base: Base | undefined;
   #poolGuards: readonly PoolGuard[] = [];
   readonly #tables: KnownTables;
 
@@ -232,7 +241,9 @@ export class NodePass {
     const endpoints = attachments.endpoints(desired.endpoints);
     const tables = await this.#tables.read(desired, endpoints, this.#options.provenPaths());
     const observed = await this.#withSettings(tables, state);
-    let plan = this.#plan(desired, observed);
+    const base = this.#base;
+    this.#base = undefined;
+    let plan = this.#plan(desired, observed, base);
     const saving = this.settings.save(state, plan.operations, observed, this.#docker.closesBridges);
     if (saving) {
       await saving;
@@ -254,6 +265,7 @@ export class NodePass {
     const unrenewed = await this.#options.lease.catchUp(wasChanged || plan.ruleset !== undefined);
     if (unread.length + unloaded.length === 0) refused.push(...unrenewed);
     if (entries.length > 0) this.#tables.forget();
+    else this.#base = plan.base;
     this.#poolGuards = plan.poolGuards;
     this.#last = { desired: plan.desiredEntries, links: observed.links, proven: observed.proven };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
@@ -311,15 +323,17 @@ export class NodePass {
     return { ...tables, sysctls: await observeSysctls(kernel), changed };
   }
 
-  #plan(desired: NodeDesired, observed: NodeObserved): Planned {
+  #plan(desired: NodeDesired, observed: NodeObserved, base?: Base): Planned {
     const { attachments } = this.#options;
     const now = { ...desired, endpoints: attachments.endpoints(desired.endpoints) };
     const spared = attachments.spared();
-    for (const name of this.#youngOrphans(now, observed, spared)) spared.add(name);
-    const design = this.#designs.design(now, observed);
-    const operations = planDesign(design, now, observed, spared);
+    const local = base && spared.size === 0 ? planLocal(base, now, observed) : undefined;
+    const { operations, ...made } =
+      base && local ? { ...local, host: base.host } : this.#planWhole(now, observed, spared);
+    const isBase = local !== undefined || operations.length + spared.size === 0;
+    const { design } = made;
     const { problems, usesVxlan, candidates, poolGuards } = design;
-    const { desiredTable, ofDocker } = this.#planRuleset(desired, observed, design);
+    const { desiredTable, ofDocker } = this.#planRuleset(desired, made);
     const commands = [...this.#packetTable.commands(desiredTable), ...ofDocker];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     return {
@@ -333,18 +347,27 @@ export class NodePass {
       ofDocker,
       poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
+      base: isBase ? made : undefined,
     };
   }
 
-  #planRuleset(desired: NodeDesired, observed: NodeObserved, { poolGuards, devices }: Design) {
+  /** Adds the young orphans to `spared`. */
+  #planWhole(desired: NodeDesired, observed: NodeObserved, spared: Set<string>) {
+    for (const name of this.#youngOrphans(desired, observed, spared)) spared.add(name);
+    const design = this.#designs.design(desired, observed);
+    const operations = planDesign(design, desired, observed, spared);
+    const host = { ...hostFacts(desired, observed), transit: transitLinks(desired, observed) };
+    return { desired, observed, design, operations, host, unconfirmed: [] };
+  }
+
+  #planRuleset(desired: NodeDesired, { design: { poolGuards, devices }, host }: Base) {
     const { endpoints: _endpoints, published = [], leaseEndMs, ...fabric } = desired;
     const closure = closureOf(desired, this.#docker);
     const input = {
       ...fabric,
-      ...hostFacts(desired, observed),
+      ...host,
       poolGuards,
       devices: devices.map(({ link }) => link),
-      transit: transitLinks(desired, observed),
       isBesideDocker: this.#docker.isThere,
       closure,
     };

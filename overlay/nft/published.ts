@@ -10,7 +10,7 @@
  * address with a port, so one map has the addresses and another the ports. A packet that finds its key in only one of them,
  * during a change, is not translated.
  */
-import { cidrContains, cidrFamily, type Family, familyOf } from "../../base/addr/index.ts";
+import { cidrContains, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
 import { hostPrefix } from "../entry/ownership.ts";
 import { gatewayDnsRules } from "./isolation.ts";
@@ -32,31 +32,40 @@ export function publishedFamilies(published: readonly PublishedPort[]): Family[]
   return ([4, 6] as const).filter((family) => published.some(({ ip }) => familyOf(ip) === family));
 }
 
+/** Each new port builds the sets again. The same objects need no new text (tables/json-notation.ts). */
+const knownElements = new WeakMap<PublishedPort, Elements>();
+type Elements = ReturnType<typeof elementsOf>;
+
+function elementsOf({ hostIp, protocol, hostPort, ip, port }: PublishedPort) {
+  const service = `${protocol} ${hostPort}`;
+  const key = { concat: hostIp === undefined ? [protocol, hostPort] : [hostIp, protocol, hostPort] };
+  const at = hostIp === undefined ? undefined : `${hostIp} ${service}`;
+  return { service, at, ip: [key, ip], port: [key, port], hairpin: { concat: [ip, ip] } };
+}
+
 /** The sets that the other functions use. Of two ports that would take the same packet, the earlier one gets it. */
 export function publishedSets(published: readonly PublishedPort[]): NftObject[] {
   return publishedFamilies(published).flatMap((family) => {
     const type = `ipv${family}_addr`;
-    const ports = published.filter(({ ip }) => familyOf(ip) === family);
-    const chosen = { at: new Map<string, PublishedPort>(), any: new Map<string, PublishedPort>() };
-    for (const port of ports) {
-      const key = `${port.protocol} ${port.hostPort}`;
-      if (chosen.any.has(key)) continue;
-      if (port.hostIp === undefined) chosen.any.set(key, port);
-      else chosen.at.getOrInsert(`${port.hostIp} ${key}`, port);
+    const chosen = { at: new Map<string, Elements>(), any: new Map<string, Elements>() };
+    const hairpins = new Map<Ip, unknown>();
+    for (const port of published.filter(({ ip }) => familyOf(ip) === family)) {
+      const elements = knownElements.getOrInsertComputed(port, elementsOf);
+      hairpins.getOrInsert(port.ip, elements.hairpin);
+      if (chosen.any.has(elements.service)) continue;
+      if (elements.at === undefined) chosen.any.set(elements.service, elements);
+      else chosen.at.getOrInsert(elements.at, elements);
     }
     const maps = scopes.flatMap((scope) => {
       const keyType = [...(scope === "at" ? [type] : []), "inet_proto", "inet_service"];
       const mapTo = (target: "ip" | "port", map: string) => {
-        const elem = [...chosen[scope].values()].map(({ hostIp, protocol, hostPort, [target]: value }) => [
-          { concat: hostIp === undefined ? [protocol, hostPort] : [hostIp, protocol, hostPort] },
-          value,
-        ]);
+        const elem = [...chosen[scope].values()].map((elements) => elements[target]);
         const name = mapName(family, scope, target);
         return { map: { ...place, name, type: keyType, map, ...(elem.length > 0 && { elem }) } };
       };
       return [mapTo("ip", type), mapTo("port", "inet_service")];
     });
-    const elem = [...new Set(ports.map(({ ip }) => ip))].map((ip) => ({ concat: [ip, ip] }));
+    const elem = [...hairpins.values()];
     return [...maps, { set: { ...place, name: `hairpins${family}`, type: [type, type], elem } }];
   });
 }

@@ -46,13 +46,25 @@ function readObjects(
     } else if (kind === "set" || kind === "map") {
       if (part.name.startsWith("record_")) continue;
       const elements = isListed && isVolatile(part) ? [] : ((elem ?? []) as readonly unknown[]);
-      parts.push({ kind, ...part, groups: oneGroup(elements.map(kind === "set" ? keyOf : pairOf)) });
+      const textOf = kind === "set" ? keyOf : pairOf;
+      const texts = elements.map((each) =>
+        isListed || !isConcatenated(each) ? textOf(each) : knownTexts.getOrInsertComputed(each, textOf),
+      );
+      parts.push({ kind, ...part, groups: oneGroup(texts) });
     } else if (kind !== "metainfo" && (kind !== "table" || part.definition !== ""))
       return { family, name, parts: [], known: "nothing" };
   }
   // A rule with a verdict in the chain `record` is damage, and the repair empties that chain.
   const records = rules.get(recordChain)?.length === 0 && (!isListed || recorded === recordingRules);
   return { family, name, parts, recording: records ? refusalRecording : undefined };
+}
+
+/** The texts of the elements that take long to write. A design never changes an element in place. */
+const knownTexts = new WeakMap<object, readonly [string, string]>();
+
+function isConcatenated(element: unknown): element is object {
+  const key: unknown = Array.isArray(element) ? element[0] : element;
+  return typeof key === "object" && key !== null && "concat" in key;
 }
 
 function hasVerdict({ expr = [] }: Fields): boolean {

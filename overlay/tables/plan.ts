@@ -178,8 +178,9 @@ function extraElements(one: NamedSet, other: NamedSet) {
   for (const [id, group] of one.groups ?? []) {
     const others = other.groups?.get(id);
     if (others === group) continue;
-    for (const element of group)
-      if (others?.get(element[0]) !== element[1]) (others ? ofShared : ofGroups).push(element);
+    group.forEach((value, key) => {
+      if (others?.get(key) !== value) (others ? ofShared : ofGroups).push([key, value]);
+    });
   }
   return { ofGroups, ofShared };
 }

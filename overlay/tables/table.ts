@@ -82,7 +82,7 @@ export function oneGroup(
   elements: Iterable<string | readonly [string, string]>,
 ): ReadonlyMap<string, Elements> {
   const group = new Map<string, string>();
-  for (const each of elements) typeof each === "string" ? group.set(each, "") : group.set(...each);
+  for (const each of elements) typeof each === "string" ? group.set(each, "") : group.set(each[0], each[1]);
   return new Map([["", group]]);
 }
 

@@ -22,19 +22,40 @@ export class HeldPorts {
 
   /** Releases first, because a successor may want a port at another address. A port that is taken is tried again at the next call. */
   set(ports: readonly PublishedPort[]): void {
-    const desired = new Map(ports.map(listenerAt).map((listener) => [keyOf(listener), listener]));
-    for (const [key, held] of this.#held) if (!desired.has(key) && this.#held.delete(key)) held.release();
-    for (const [key, { protocol, ip, port }] of desired) {
-      if (this.#held.has(key) || protocol === "sctp" || this.#held.size >= heldPortsMax) continue;
-      const held = this.#hold(protocol, ip, port);
+    const desired = new Map<string, PublishedPort>();
+    for (const port of ports) desired.set(keys.getOrInsertComputed(port, keyOfPort), port);
+    this.#held.forEach((held, key) => {
+      if (!desired.delete(key) && this.#held.delete(key)) held.release();
+    });
+    for (const [key, port] of desired) {
+      const held = this.#held.size < heldPortsMax ? this.#tryHold(port) : undefined;
       if (held) this.#held.set(key, held);
     }
+  }
+
+  /** True if no socket is in the way of the port. Takes a few system calls, however many sockets the host has. */
+  isFree(port: PublishedPort): boolean {
+    const trial = this.#tryHold(port);
+    trial?.release();
+    return trial !== undefined;
   }
 
   /** Returns the inode of the socket that holds exactly this address and port. */
   inodeAt(listener: Listener): string | undefined {
     return this.#held.get(keyOf(listener))?.inode;
   }
+
+  #tryHold(published: PublishedPort): HeldPort | undefined {
+    const { protocol, ip, port } = listenerAt(published);
+    return protocol === "sctp" ? undefined : this.#hold(protocol, ip, port);
+  }
+}
+
+/** Each pass asks for the keys of all ports. */
+const keys = new WeakMap<PublishedPort, string>();
+
+function keyOfPort(port: PublishedPort): string {
+  return keyOf(listenerAt(port));
 }
 
 function keyOf({ protocol, ip, port }: Listener): string {

@@ -28,7 +28,8 @@ export class NodePorts {
     { network, podman, labels = {} }: PortClaimant,
     ports: readonly PublishedPort[],
   ): Promise<ReservedPorts> {
-    const sockets = await new HostListeners((listener) => this.#held.inodeAt(listener)).at(ports);
+    const doubtful = ports.filter((port) => !this.#held.isFree(port));
+    const sockets = await new HostListeners((listener) => this.#held.inodeAt(listener)).at(doubtful);
     return ownListeners(this.#facts(), sockets, {
       isOfTenant: this.#dataplane.view.tenancy.ofNetwork(network) !== undefined,
       isReservedByRuntime: podman !== undefined || "NERDCTL_CNI_DHCP_HOSTNAME" in labels,
@@ -41,11 +42,8 @@ export class NodePorts {
     const ofPodman = new Set(
       endpoints
         .list()
-        .flatMap((each) =>
-          each.phase === "attached" && isPodmanRequest(each.request)
-            ? each.addresses.map(({ ip }) => ip)
-            : [],
-        ),
+        .filter(({ request }) => isPodmanRequest(request))
+        .flatMap((each) => (each.phase === "attached" ? each.addresses.map(({ ip }) => ip) : [])),
     );
     const ofCni = endpoints.published().filter(({ ip }) => !ofPodman.has(ip));
     this.#held.set(withoutOwn(this.#facts(), [...ofCni, ...ofDocker]));

@@ -102,8 +102,8 @@ export function configuredListeners({ options, self, servers, bgpPeers }: Machin
 
 /** Returns the ports that the agent may hold: a socket at one of the others would keep Heddle's own listener from opening. */
 export function withoutOwn(facts: MachineFacts, ports: readonly PublishedPort[]): readonly PublishedPort[] {
-  const own = configuredListeners(facts).map(portAt);
-  return ports.filter((port) => !own.some((each) => collides(each, port)));
+  const own = Map.groupBy(configuredListeners(facts).map(portAt), ({ hostPort }) => hostPort);
+  return ports.filter((port) => !own.get(port.hostPort)?.some((each) => collides(each, port)));
 }
 
 /** The packet filter exempts the containers' DNS from published ports, so only a port that names its address takes it. */

@@ -28,14 +28,15 @@ export function publishedPorts(endpoints: readonly Endpoint[]): readonly Publish
   /** The container that has each port. */
   const owners = new Map<PublishedPort, string>();
   const byHostPort = new Map<number, PublishedPort[]>();
+  const rivalsOf = (port: PublishedPort) =>
+    byHostPort.get(port.hostPort)?.filter((other) => owners.has(other) && collides(other, port)) ?? [];
   for (const endpoint of publishing.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
     const { containerId } = endpoint.request;
-    const rivalsOf = (port: PublishedPort) =>
-      byHostPort.get(port.hostPort)?.filter((other) => owners.has(other) && collides(other, port)) ?? [];
-    const free = portsOf(endpoint).filter((port) =>
-      rivalsOf(port).every((other) => owners.get(other) !== containerId),
-    );
-    for (const other of free.flatMap(rivalsOf)) owners.delete(other);
+    let free = portsOf(endpoint);
+    if (free.some(({ hostPort }) => byHostPort.has(hostPort))) {
+      free = free.filter((port) => rivalsOf(port).every((other) => owners.get(other) !== containerId));
+      for (const other of free.flatMap(rivalsOf)) owners.delete(other);
+    }
     for (const port of free) {
       owners.set(port, containerId);
       byHostPort.getOrInsert(port.hostPort, []).push(port);
@@ -73,8 +74,12 @@ export function assertPortsFree(
   if (requested.length === 0) return;
   // A range of ports would otherwise cost its size times the ports of the node.
   const ofDocker = Map.groupBy(elsewhere, ({ hostPort }) => hostPort);
+  const numbers = new Set(requested.map(({ hostPort }) => hostPort));
+  const rivals = endpoints.filter((other) =>
+    claimedPorts(other).some(({ hostPort }) => numbers.has(hostPort)),
+  );
   const claims = Map.groupBy(
-    endpoints.flatMap((other) => claimedPorts(other).map((claimed) => ({ other, claimed }))),
+    rivals.flatMap((other) => claimedPorts(other).map((claimed) => ({ other, claimed }))),
     ({ claimed }) => claimed.hostPort,
   );
   for (const port of requested) {

@@ -259,22 +259,17 @@ function withoutTexts({ services, checks }: InFlight, ids: ReadonlyMap<string, u
 }
 
 function textsOf({ services, checks }: RegistrationRecords): Pick<InFlight, "services" | "checks"> {
-  return {
-    services: new Map(services.map((service) => [service.id, comparableJson(service)])),
-    checks: new Map(checks.map((check) => [check.id, comparableJson(check)])),
+  const byId = (records: readonly (ServiceRecord | CheckRecord)[]) => {
+    const texts = new Map<string, string>();
+    for (const record of records)
+      texts.set(record.id, writtenTexts.getOrInsertComputed(record, canonicalJson));
+    return texts;
   };
+  return { services: byId(services), checks: byId(checks) };
 }
 
 /** Caches each record's JSON: records are immutable, and of thousands usually one is new. */
 const writtenTexts = new WeakMap<object, string>();
-
-function comparableJson(record: ServiceRecord | CheckRecord): string {
-  const known = writtenTexts.get(record);
-  if (known !== undefined) return known;
-  const text = canonicalJson(record);
-  writtenTexts.set(record, text);
-  return text;
-}
 
 function bytesOf({ services, checks }: RegistrationSet): number {
   return [...services, ...checks].reduce((sum, json) => sum + Buffer.byteLength(json) + framingBytes, 0);
@@ -295,7 +290,11 @@ function tooLarge(bytes: number, { registrationsMaxBytes: max }: ControlClientLi
 }
 
 function changed(before: Texts, after: Texts): string[] {
-  return [...after].filter(([id, json]) => before.get(id) !== json).map(([, json]) => json);
+  const texts: string[] = [];
+  after.forEach((json, id) => {
+    if (before.get(id) !== json) texts.push(json);
+  });
+  return texts;
 }
 
 function removed(before: Texts, after: Texts): string[] {

@@ -18,6 +18,9 @@ import {
 /** Time after the first use of a network during which queries wait for its list. */
 const firstContentMs = 2000;
 
+/** `NAME.NETWORK.docker` with a further dot. Each start tests all records of the node, and parsing them would cost more. */
+const dotted = /^(?:[^.]*\.){3}/;
+
 const listService = (network: string) => containerServiceName(dottedNamesList, network);
 
 interface List {
@@ -42,8 +45,8 @@ export class DottedNames {
   records(others: readonly ServiceRecord[]): readonly ServiceRecord[] {
     const entries = new Map<string, ServiceRecord>();
     for (const record of others) {
-      const named = isInternal(record) ? parseContainerService(record.name) : undefined;
-      if (!named?.name.includes(".")) continue;
+      const named = isInternal(record) && dotted.test(record.name) && parseContainerService(record.name);
+      if (!named) continue;
       const id = `container:000000000000:${record.name}`;
       const entry = { id, name: listService(named.network), tags: [named.name], address: "", meta: {} };
       entries.set(id, this.#published.get(id) ?? { ...record, ...entry });

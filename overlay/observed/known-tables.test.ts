@@ -35,7 +35,9 @@ async function node(peers: number, networks: NodeDesired["networks"], isPublishe
     const published = [...(isPublished ? endpoints : [])].flatMap(([number, { addresses }]) =>
       addresses.map((ip) => ({ protocol: "tcp" as const, hostPort: 1000 + number, ip, port: 80 })),
     );
-    reconciler.setDesired({ ...fabric, endpoints: [...endpoints.values()], published }, true);
+    // The part for WireGuard builds the remotes again for each state.
+    const remotes = [...fabric.remotes];
+    reconciler.setDesired({ ...fabric, remotes, endpoints: [...endpoints.values()], published }, true);
   };
   reconciler.start();
   update();

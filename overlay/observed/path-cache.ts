@@ -4,6 +4,7 @@
  * that may carry a path changes, or an address or route that is not Heddle's. It has one entry per underlay address of the desired
  * remotes.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Kernel, RoutePath } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
@@ -24,7 +25,11 @@ export class PathCache {
     desired: Pick<NodeDesired, "remotes">,
     state: string,
   ): Promise<ReadonlyMap<Ip, RoutePath>> {
-    if (state === this.#state && desired.remotes === this.#remotes) return this.#answer;
+    if (state === this.#state && isDeepStrictEqual(desired.remotes, this.#remotes)) {
+      // A part of the agent may build equal remotes for each desired state.
+      this.#remotes = desired.remotes;
+      return this.#answer;
+    }
     const known = state === this.#state ? this.#paths : new Map<Ip, RoutePath | undefined>();
     const next = new Map<Ip, RoutePath | undefined>();
     const unknown: Ip[] = [];

@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { FilledHost, type HostSize } from "./filled-host.ts";
-import { type BenchRow, benchRow, median } from "./result.ts";
+import { type BenchRow, benchRow } from "./result.ts";
 import { endedChildrenCpuMs, idle, threadsCpuMs } from "./scale/daemon.ts";
 
 export const hostSizes = [30, 300] as const;
@@ -15,7 +15,7 @@ export const growths = ["containers", "ports", "peers"] as const;
 type Growth = (typeof growths)[number];
 
 const rounds = 11;
-const idleRounds = 3;
+const idleRounds = 4;
 /** Longer than the delay of a pass at 300 containers, and than IPv6's detection of duplicates. */
 const aftermathMs = 3000;
 
@@ -76,6 +76,7 @@ export async function cpuMsPerChange(pid: number, change: (round: number) => unk
   await sleep(aftermathMs);
   await idle(pid);
   const all = await repeat(rounds, change);
-  const idleMs = median(await repeat(idleRounds, () => undefined));
+  // The work of every minute falls into some rounds. The median of the others leaves it out too.
+  const idleMs = Math.min(...(await repeat(idleRounds, () => undefined)));
   return all.map((ms) => ms - idleMs);
 }

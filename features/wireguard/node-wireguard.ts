@@ -82,6 +82,7 @@ export class NodeWireguard {
   #isOptional = false;
   #sites: Sites | undefined;
   #routes: readonly Route[] = [];
+  #areRoutesStale = false;
   #bridges: readonly number[] = [];
   readonly #routeReader: Runner;
   readonly #firewall: FirewallWatch;
@@ -172,9 +173,12 @@ export class NodeWireguard {
     await this.#opening;
   }
 
-  /** Follows a pass of the reconciler, which a change of the host's routes causes too. */
-  applied(): void {
-    if (this.#sites?.hasPublicAddress) this.#routeReader.request();
+  /** Follows a pass of the reconciler, which a change of the host's routes causes too. A local pass has seen none. */
+  applied(isLocal = false): void {
+    this.#areRoutesStale ||= !isLocal;
+    if (!this.#areRoutesStale || !this.#sites?.hasPublicAddress) return;
+    this.#areRoutesStale = false;
+    this.#routeReader.request();
   }
 
   /** Follows the view, and returns the desired state with the tunnels. A node without a valid lease has no peers. */

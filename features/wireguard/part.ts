@@ -23,7 +23,7 @@ export const wireguardPart = agentPart({
           keyChange,
           server: () => (connection.client.state.connected ? connection.client.state.address : undefined),
         }),
-      applied: () => wireguard.applied(),
+      applied: (_state, _isRulesetReplaced, isLocal) => wireguard.applied(isLocal),
       desired: (state, { view, isMember }) => wireguard.extend(state, view, isMember),
       hostUses: () => ({
         ...(wireguard.uses && { wireguard: wireguard.uses }),

@@ -74,6 +74,8 @@ export interface PassResult extends Omit<NodePlan, "words"> {
   readonly hasIpv6: boolean;
   /** Operations that Linux refused; the next passes retry them. */
   readonly refused: readonly KernelFailure[];
+  /** Only the links of containers have changed since the pass before. */
+  readonly isLocal: boolean;
 }
 
 interface Planned extends Omit<NodePlan, "words"> {
@@ -84,6 +86,7 @@ interface Planned extends Omit<NodePlan, "words"> {
   /** The part of `ruleset` for Docker's tables. */
   readonly ofDocker: readonly unknown[];
   readonly poolGuards: readonly PoolGuard[];
+  readonly isLocal: boolean;
   /** Absent if the next plan must be a whole one. */
   readonly base: Base | undefined;
 }
@@ -330,7 +333,8 @@ export class NodePass {
     const local = base && spared.size === 0 ? planLocal(base, now, observed) : undefined;
     const { operations, ...made } =
       base && local ? { ...local, host: base.host } : this.#planWhole(now, observed, spared);
-    const isBase = local !== undefined || operations.length + spared.size === 0;
+    const isLocal = local !== undefined;
+    const isBase = isLocal || operations.length + spared.size === 0;
     const { design } = made;
     const { problems, usesVxlan, candidates, poolGuards } = design;
     const { desiredTable, ofDocker } = this.#planRuleset(desired, made);
@@ -347,6 +351,7 @@ export class NodePass {
       ofDocker,
       poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
+      isLocal,
       base: isBase ? made : undefined,
     };
   }

@@ -50,8 +50,8 @@ export interface ReconcilerOptions {
   readonly limits?: Partial<ReconcilerLimits>;
   /** Called when this node starts or stops using VXLAN. */
   readonly onVxlan?: (used: boolean) => void;
-  /** Called after each pass, with the state that the pass applied. */
-  readonly onPass?: (applied: NodeDesired, isRulesetReplaced: boolean) => void;
+  /** Called after each pass, with the state that the pass applied. For `isLocal`, see `PassResult`. */
+  readonly onPass?: (applied: NodeDesired, isRulesetReplaced: boolean, isLocal: boolean) => void;
 }
 
 export interface ReconcileReport {
@@ -94,6 +94,7 @@ const emptyResult: PassResult = {
   refused: [],
   usesVxlan: false,
   hasIpv6: true,
+  isLocal: false,
 };
 
 export class Reconciler {
@@ -109,7 +110,7 @@ export class Reconciler {
   readonly #pace: Pace;
   readonly #prober: PathProber;
   readonly #onVxlan: (used: boolean) => void;
-  readonly #onPass: (applied: NodeDesired, isRulesetReplaced: boolean) => void;
+  readonly #onPass: (applied: NodeDesired, isRulesetReplaced: boolean, isLocal: boolean) => void;
   #usesVxlan = false;
   #desired: NodeDesired | undefined;
   /** The desired state of the last pass. */
@@ -418,7 +419,7 @@ export class Reconciler {
     this.#attempted = desired;
     try {
       const result = await this.#pass.run(desired, thorough);
-      this.#onPass(desired, result.ruleset !== undefined);
+      this.#onPass(desired, result.ruleset !== undefined, result.isLocal);
       if (result.usesVxlan !== this.#usesVxlan) this.#onVxlan(result.usesVxlan);
       this.#usesVxlan = result.usesVxlan;
       return result;

@@ -145,8 +145,8 @@ export class Dataplane {
       journal: hostStateJournal(journal),
       clock,
       onVxlan: (used) => nodeAddress.setNeeded(used),
-      onPass: (state, isRulesetReplaced) => {
-        for (const part of hooks) part.applied?.(state, isRulesetReplaced);
+      onPass: (...pass) => {
+        for (const part of hooks) part.applied?.(...pass);
       },
     });
     teardown.add("reconciler", () => reconciler.stop());

@@ -23,8 +23,8 @@ export interface DataplaneHooks {
   reservedPorts?(claimant: PortClaimant, ports: readonly PublishedPort[]): Promise<ReservedPorts | undefined>;
   /** Resolves when the endpoint may get its interface. A rejection fails the attachment. */
   admit?(endpoint: EndpointSpec): Promise<void>;
-  /** Receives the state that a pass of the reconciler has applied. */
-  applied?(state: NodeDesired, isRulesetReplaced: boolean): void;
+  /** Receives the state that a pass of the reconciler has applied. `isLocal`: only the links of containers have changed. */
+  applied?(state: NodeDesired, isRulesetReplaced: boolean, isLocal: boolean): void;
   /** Follows the end and the reuse of container addresses. */
   readonly flows?: EndpointFlows;
   /**

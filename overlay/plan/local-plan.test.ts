@@ -112,9 +112,9 @@ test("planLocal() serves a start, a new port and another program's veth, but not
   const served: boolean[] = [];
   for (const change of [
     () => start(1),
-    () => togglePort(1),
+    async () => togglePort(1),
     () => kernel.apply(otherVeth("veth")),
-    () => togglePort(1),
+    async () => togglePort(1),
   ]) {
     await change();
     served.push(await plan());

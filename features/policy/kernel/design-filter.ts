@@ -28,7 +28,7 @@ import {
   type Selection,
 } from "./filter-table.ts";
 import type { PolicyChain } from "./policy-chain.ts";
-import { policyFailure } from "./refused-policies.ts";
+import { type Failures, policyFailure, withoutRefused } from "./refused-policies.ts";
 import { Selections } from "./selections.ts";
 
 export interface DesignFacts extends Pick<LoadingFacts, "loaded" | "isWhole" | "arriving"> {
@@ -37,7 +37,11 @@ export interface DesignFacts extends Pick<LoadingFacts, "loaded" | "isWhole" | "
 }
 
 /** Without `table`, no network has a policy, and no pod of this node is restricted. */
-export interface FilterDesign extends Loaded, Pick<LoadingStep, "waiting" | "isLoading"> {}
+export interface FilterDesign extends Loaded, Pick<LoadingStep, "waiting"> {
+  /** A further pass has work to do. */
+  readonly isLoading: boolean;
+  readonly failures: Failures;
+}
 
 /** The pieces that verdicts need. */
 interface Needs {
@@ -51,6 +55,14 @@ const fromNothing: DesignFacts = {
   isWhole: true,
   arriving: new Set(),
   refused: new Map(),
+};
+
+const withoutTable: FilterDesign = {
+  table: undefined,
+  verdicts: undefined,
+  waiting: new Set(),
+  isLoading: false,
+  failures: new Map(),
 };
 
 export class FilterDesigner {
@@ -87,37 +99,35 @@ export class FilterDesigner {
   }
 
   design(input: FilterInput, facts = fromNothing): FilterDesign {
-    const desired = this.#verdicts.of(input);
-    const isNew = desired !== this.#desired;
-    this.#desired = desired;
-    if (!desired) return { table: undefined, verdicts: undefined, waiting: new Map(), isLoading: false };
-    const { selections } = this.#needsOf(desired);
+    const compiled = this.#verdicts.of(input);
+    const isNew = compiled !== this.#desired;
+    this.#desired = compiled;
+    if (!compiled) return withoutTable;
+    const { selections } = this.#needsOf(compiled);
     if (isNew) this.#selections.keepOnly(selections);
     // Also a selection that is not loaded yet is read in each pass, which keeps its subscription.
-    const { members, failures } = this.#members(selections, input);
+    const { members, unread } = this.#members(selections, input);
     const { loaded, refused, isWhole } = facts;
     const failureOf = (chain: PolicyChain) => {
-      const cause = chain.selections.map((each) => failures.get(each)).find(Boolean);
+      const cause = chain.selections.map((each) => unread.get(each)).find(Boolean);
       return cause ? policyFailure(chain, cause) : refused.get(chain.policy);
     };
-    const step =
-      loaded?.verdicts === desired
-        ? { verdicts: desired, spare: [], waiting: new Map(), isLoading: false }
-        : loadingStep({
-            ...facts,
-            desired,
-            turn: this.#turn++,
-            sizeOf: (selection) => members.get(selection)?.size ?? 0,
-            failureOf: refused.size + failures.size > 0 ? failureOf : undefined,
-          });
-    const { verdicts, spare, waiting } = step;
+    const { desired, failures } =
+      refused.size + unread.size > 0
+        ? withoutRefused(compiled, failureOf)
+        : { desired: compiled, failures: withoutTable.failures };
+    const { verdicts, spare, ...step } = loadingStep({
+      ...facts,
+      desired,
+      turn: this.#turn++,
+      sizeOf: (selection) => members.get(selection)?.size ?? 0,
+    });
     const layout = this.#layouts.getOrInsertComputed(verdicts, () => this.#layout(verdicts));
     const needs = this.#needsOf(verdicts);
     const isNeeded = (each: Selection) => selections.has(each) || needs.selections.has(each);
     const extra = [...spare, ...(loaded && !isWhole ? lingering(loaded, isNeeded) : [])];
-    const isLoading = step.isLoading || extra.length > spare.length;
-    if (verdicts === desired && extra.length === 0)
-      return { table: { ...layout, members }, verdicts, waiting, isLoading };
+    const progress = { ...step, verdicts, failures, isLoading: verdicts !== desired || extra.length > 0 };
+    if (verdicts === compiled && extra.length === 0) return { ...progress, table: { ...layout, members } };
     // The groups of former policies still need their members on this node.
     const policies = [...new Set([...input.policies, ...policiesOf(needs).map(({ policy }) => policy)])];
     const further = byKind([...needs.selections, ...extra]);
@@ -126,7 +136,7 @@ export class FilterDesigner {
       chains: new Map([...further.chains, ...layout.chains]),
       members: this.#members(further.selections, { ...input, policies }).members,
     };
-    return { table, verdicts, waiting, isLoading };
+    return { ...progress, table };
   }
 
   /** Returns a table that has these policies with their lists, and no endpoint. */
@@ -140,15 +150,15 @@ export class FilterDesigner {
 
   #members(selections: Iterable<Selection>, input: FilterInput) {
     const members = new Map<Selection, ReadonlySet<string>>();
-    const failures = new Map<Selection, FabricError>();
+    const unread = new Map<Selection, FabricError>();
     for (const selection of selections)
       try {
         members.set(selection, this.#selections.members(selection, input));
       } catch (error) {
         if (!isFabricError(error)) throw error;
-        failures.set(selection, error);
+        unread.set(selection, error);
       }
-    return { members, failures };
+    return { members, unread };
   }
 
   #needsOf(verdicts: Verdicts): Needs {

@@ -5,17 +5,15 @@
  * versions would be a third one. An endpoint that arrives, or that is closed, switches alone.
  *
  * Such a unit switches at once if the kernel lacks little of what it needs. Otherwise its endpoints keep their verdicts,
- * while each pass loads one slice of chains and selections that nothing uses yet. The units take turns. A unit with a policy
- * that cannot be loaded keeps its verdicts too. Large lists also leave the kernel in slices.
+ * while each pass loads one slice of chains and selections that nothing uses yet. The units take turns. Large lists
+ * also leave the kernel in slices.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { FabricError } from "../../../base/errors/index.ts";
 import { closedChain, type EndpointChain, openChain } from "./endpoint-chain.ts";
 import { chainsOf, type Verdict, type Verdicts } from "./endpoint-verdicts.ts";
 import { type Piece, withNeeds } from "./filter-chain.ts";
 import { type Direction, directions, type FilterTable, type Selection } from "./filter-table.ts";
 import { filterLimits, ruleWeight } from "./limits.ts";
-import type { PolicyChain } from "./policy-chain.ts";
 
 /** What the kernel has. */
 export interface Loaded {
@@ -34,22 +32,18 @@ export interface LoadingFacts {
   /** Chooses the unit that gets the slice. */
   readonly turn: number;
   readonly sizeOf: (selection: Selection) => number;
-  /** Undefined while all policies can be loaded. */
-  readonly failureOf: ((policy: PolicyChain) => FabricError | undefined) | undefined;
 }
 
 export interface LoadingStep {
   readonly verdicts: Verdicts;
   /** Pieces that the table has although no verdict needs them. */
   readonly spare: readonly Piece[];
-  /** The addresses whose verdict is not the desired one, with the reason if further passes will not help. */
-  readonly waiting: ReadonlyMap<Ip, FabricError | undefined>;
-  /** A further pass has work to do. */
-  readonly isLoading: boolean;
+  /** The addresses whose verdict is not the desired one yet. */
+  readonly waiting: ReadonlySet<Ip>;
 }
 
 export function loadingStep(facts: LoadingFacts): LoadingStep {
-  const { desired, loaded, isWhole, failureOf, sizeOf } = facts;
+  const { desired, loaded, isWhole, sizeOf } = facts;
   const isLoaded = (piece: Piece) =>
     (piece.kind === "chain" ? loaded?.table?.chains.has(piece.name) : loaded?.table?.members.has(piece)) ??
     false;
@@ -59,24 +53,11 @@ export function loadingStep(facts: LoadingFacts): LoadingStep {
   const isSmall = (unit: readonly Verdict[]) =>
     isWhole ||
     missingOf(unit).reduce((sum, piece) => sum + weightOf(piece), 0) <= filterLimits.filterSliceElements;
-  const waiting = new Map<Ip, FabricError | undefined>();
-  if (!failureOf && isSmall(desired.all)) return { verdicts: desired, spare: [], waiting, isLoading: false };
+  if (loaded?.verdicts === desired || isSmall(desired.all))
+    return { verdicts: desired, spare: [], waiting: new Set() };
   const former = formerVerdicts(facts);
-  const held = new Set<Verdict>();
-  const large: (readonly Verdict[])[] = [];
-  for (const unit of unitsOf(facts, former)) {
-    const policies = failureOf ? [...new Set(unit.flatMap(chainsOf))].flatMap((chain) => chain.policies) : [];
-    const failure = policies
-      .values()
-      .map((policy) => failureOf?.(policy))
-      .find(Boolean);
-    if (!failure && isSmall(unit)) continue;
-    if (!failure) large.push(unit);
-    for (const verdict of unit) {
-      held.add(verdict);
-      for (const ip of verdict.endpoint.ips) waiting.set(ip, failure);
-    }
-  }
+  const large = [...unitsOf(facts, former)].filter((unit) => !isSmall(unit));
+  const held = new Set(large.flat());
   const slice = firstSlice(missingOf(large[facts.turn % large.length] ?? []), weightOf);
   return {
     verdicts:
@@ -84,8 +65,7 @@ export function loadingStep(facts: LoadingFacts): LoadingStep {
         ? desired
         : { ...desired, all: desired.all.map((each) => (held.has(each) ? former(each) : each)) },
     spare: [...withNeeds(large.flat().flatMap(chainsOf)).filter(isLoaded), ...slice],
-    waiting,
-    isLoading: large.length > 0,
+    waiting: new Set(held.values().flatMap(({ endpoint }) => endpoint.ips)),
   };
 }
 

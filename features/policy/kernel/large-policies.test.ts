@@ -259,7 +259,9 @@ describe("in the kernel", () => {
   }
   const broken = { ...fromWeb("a", 81), name: "broken" };
 
-  test("a policy that nft refuses holds back only its owner's change and its own containers, until nft accepts it", async () => {
+  const allowingNothing = (policy: NetworkPolicy) => ({ ...policy, ingress: [] });
+
+  test("a policy that nft refuses allows nothing and fails only its own containers, until nft accepts it", async () => {
     await start([fromWeb("a")], without("a3"));
     const fault = breakPolicy();
     const policies = [broken, fromWeb("b")];
@@ -268,9 +270,7 @@ describe("in the kernel", () => {
     expect([own.status, other.status]).toEqual(["rejected", "fulfilled"]);
     await expect(filter.update()).rejects.toThrow("load policy a/broken");
     expect(filter.status.problem?.message).toMatch(/^load policy a\/broken: .*nft says/);
-    expect(rig.probe()).toEqual(
-      expected([fromWeb("a"), fromWeb("b")]).filter((text) => !text.includes("a3")),
-    );
+    expect(rig.probe()).toEqual(expected([allowingNothing(broken), fromWeb("b")]));
     expect(rig.inNode("nft list tables")).toBe("table inet heddle_policy\n");
     fault.mockRestore();
     await clock.advance(filterLimits.refusedPolicyRetryMs);
@@ -278,11 +278,18 @@ describe("in the kernel", () => {
     expect(rig.probe()).toEqual(expected(policies));
   }, 60_000);
 
-  test("a start with a refused policy closes its containers, and enforces the other policies", async () => {
+  test("the other policies of its owner are in force beside a refused one, from the start and after each change", async () => {
     breakPolicy();
-    await expect(start([broken, fromWeb("b")])).rejects.toThrow("a/broken");
-    expect(rig.probe()).toEqual(expected([fromWeb("b")]).filter((text) => !/a\d/.test(text)));
-  });
+    const ofDb = { ...broken, endpoints: writtenPolicy("a", "db", app("db")).endpoints };
+    const wide = admitting("a", "wide", { from: ofOutside });
+    await expect(start([ofDb, wide, fromWeb("a")])).rejects.toThrow("a/broken");
+    expect(rig.probe()).toEqual(expected([allowingNothing(ofDb), wide, fromWeb("a")]));
+    for (const others of [[fromWeb("a")], [huge], []]) {
+      set([ofDb, ...others]);
+      await expect(filter.update()).rejects.toThrow("a/broken");
+      expect(rig.probe()).toEqual(expected([allowingNothing(ofDb), ...others]));
+    }
+  }, 60_000);
 
   test("a policy whose peers cannot be followed fails no other container", async () => {
     await start([]);
@@ -294,7 +301,7 @@ describe("in the kernel", () => {
     };
     input = { ...input, remoteMembers };
     await filter.admit(ipsOf("b2"));
-    expect(rig.probe()).toEqual(expected([fromWeb("b")]));
+    expect(rig.probe()).toEqual(expected([allowingNothing(fromWeb("a")), fromWeb("b")]));
     expect(filter.status.problem?.message).toBe(
       "load policy a/web: subscribe: too many views; change or remove that policy",
     );

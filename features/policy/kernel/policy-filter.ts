@@ -1,6 +1,6 @@
 /**
  * Designs the packet filter of network policies at each change, and hands it to its keeper. Passes run one at a time,
- * and each is short: a large change takes many, and a policy that the kernel refuses is left out (filter-loading.ts).
+ * and each is short: a large change takes many (filter-loading.ts). A policy that the kernel refuses allows nothing (refused-policies.ts).
  *
  * Learned addresses are written between passes, in transactions of their own, so a DNS answer costs no design of the table.
  *
@@ -152,8 +152,7 @@ export class PolicyFilter {
    * @throws KERNEL_NFT_REFUSED, KERNEL_NFT_MISSING, KERNEL_NFT_TIMEOUT; it is tried again later
    */
   async update(): Promise<void> {
-    do await this.pass();
-    while (this.#applied?.isLoading && !this.#isStopped);
+    await this.#passWhile(({ isLoading }) => isLoading && !this.#isStopped);
     if (this.#refusal) throw this.#refusal;
   }
 
@@ -161,19 +160,15 @@ export class PolicyFilter {
   async admit(ips: readonly Ip[]): Promise<void> {
     for (const ip of ips) this.#arriving.add(ip);
     try {
-      for (;;) {
-        await this.pass();
-        const waiting = ips.find((ip) => this.#applied?.waiting.has(ip));
-        if (waiting === undefined) return;
-        const refusal = this.#applied?.waiting.get(waiting);
-        if (refusal) throw refusal;
-      }
+      await this.#passWhile(({ waiting }) => ips.some((ip) => waiting.has(ip)));
+      const refusal = ips.map((ip) => this.#applied?.failures.get(ip)).find(Boolean);
+      if (refusal) throw refusal;
     } finally {
       for (const ip of ips) this.#arriving.delete(ip);
     }
   }
 
-  /** Like `update`, but endpoints keep their previous rules while large or refused policies are missing. */
+  /** Like `update`, but endpoints keep their previous rules while large policies are missing. */
   pass(): Promise<void> {
     if (this.#next) return this.#next;
     const next = this.#running.then(() => {
@@ -196,7 +191,12 @@ export class PolicyFilter {
 
   /** Why an endpoint cannot get its rules. */
   get #refusal(): FabricError | undefined {
-    return this.#applied?.waiting.values().find(Boolean);
+    return this.#applied?.failures.values().next().value;
+  }
+
+  async #passWhile(isUnfinished: (applied: FilterDesign) => boolean): Promise<void> {
+    do await this.pass();
+    while (this.#applied && isUnfinished(this.#applied));
   }
 
   #chainOf(direction: Direction, ip: Ip): string {

@@ -100,7 +100,9 @@ export class NodePolicies {
     });
     this.#rollout = new PolicyRollout({
       clock,
-      prepare: (groups) => this.#members.prepare(groups),
+      members: this.#members,
+      // The update that follows each change reports a failure.
+      load: (change) => this.#filter.switchTo(change).catch(noop),
       onSwitch: () => this.#switched(),
     });
     this.#filter = new PolicyFilter({ kernel, clock, input: () => this.#input() });
@@ -260,8 +262,10 @@ export class NodePolicies {
     const endpoint =
       this.#rollout.isWaiting && this.#endpoints.list().find(({ ips }) => ips[0] === spec.addresses[0]);
     // A container that starts after its policy was applied must not be open meanwhile.
-    if (endpoint && this.#rollout.concerns(endpoint))
+    if (endpoint && this.#rollout.concerns(endpoint)) {
+      await this.#rollout.loaded(endpoint.network);
       await this.whenKnown(() => !this.#rollout.concerns(endpoint), policyChangeLimits.newContainerWaitMs);
+    }
     this.#listed = undefined;
     await this.#filter.admit(spec.addresses);
   }

@@ -65,22 +65,27 @@ export class PeerMembers {
     this.#used = new Set();
   }
 
-  /**
-   * Keeps these groups open for rules that are not in force yet. Returns whether all their members are known. A group
-   * that has been waited for once does not delay further changes.
-   */
-  prepare(groups: ReadonlySet<string>): boolean {
+  /** Keeps these groups open for rules that are not in force yet, instead of those of the previous call. */
+  prepare(groups: ReadonlySet<string>): void {
     // The next round may be the first to ask for them.
     for (const group of this.#prepared) this.#used.add(group);
     // A group that comes back must be waited for again: nodes stop reporting it when its last policy has gone.
     for (const group of groups) this.#dropUnwanted(group);
     this.#prepared = groups;
-    try {
-      return [...groups].map((group) => this.#open(group)).every((view) => view.isComplete || view.isOverdue);
-    } catch {
-      // The node has too many views. The packet filter reports the policies that lack theirs.
-      return true;
-    }
+    for (const group of groups)
+      try {
+        this.#open(group);
+      } catch {
+        // The node has too many views. The packet filter reports the policies that lack theirs.
+      }
+  }
+
+  /** Whether all members of these prepared groups are known. A group that has been waited for once does not delay further changes. */
+  isKnown(groups: ReadonlySet<string>): boolean {
+    return groups.values().every((group) => {
+      const view = this.#views.get(group);
+      return !view || view.isComplete || view.isOverdue;
+    });
   }
 
   /** Whether these prepared groups await no node. */

@@ -1,11 +1,15 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
+import { tenantLabel } from "../../../base/tenancy/index.ts";
 import { emptyFabricView } from "../../../daemon/agent/dataplane/fabric-view.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
-import type { NetworkPolicy, Pod } from "../../../policy/index.ts";
+import { groupIdsOf, type NetworkPolicy, type Pod } from "../../../policy/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { writtenPolicy } from "../../../test/fakes/random-policies.ts";
+import type { JointChange } from "../kernel/filter-input.ts";
 import { policyChangeLimits } from "./limits.ts";
-import { PolicyRollout, type PolicyState } from "./policy-rollout.ts";
+import { PolicyRollout } from "./policy-rollout.ts";
+import type { PolicyState } from "./policy-state.ts";
 
 const withApp = (app: string) => [{ key: "app", operator: "In", values: [app] }] as const;
 
@@ -41,9 +45,13 @@ const staged = (stage: string) =>
 function open(first: Partial<PolicyState> = {}) {
   const clock = new ManualClock();
   let isKnown = false;
+  const known = new Set<string>();
+  /** The changes that have come into force. The kernel has one when the test resolves it. */
+  const loads: (JointChange & { readonly resolve: () => void })[] = [];
   const rollout = new PolicyRollout({
     clock,
-    prepare: ({ size }) => isKnown || size === 0,
+    members: { prepare: () => undefined, isKnown: (groups) => isKnown || groups.isSubsetOf(known) },
+    load: (change) => new Promise((resolve) => loads.push({ ...change, resolve })),
     onSwitch: () => undefined,
   });
   const state = {
@@ -54,11 +62,12 @@ function open(first: Partial<PolicyState> = {}) {
     ...first,
   };
   rollout.enforce(state);
-  const learn = () => {
-    isKnown = true;
+  const learn = (only?: NetworkPolicy) => {
+    isKnown = !only;
+    for (const group of only ? groupIdsOf(only) : []) known.add(group);
     rollout.review();
   };
-  return { clock, rollout, state, learn };
+  return { clock, rollout, state, learn, loads };
 }
 
 test("policies and the labels of networks come into force together, when the members are known", () => {
@@ -107,4 +116,79 @@ test("pods stay closed while the first policies of their cluster wait", () => {
   const { rollout, state } = open({ hasClusterPolicies: false });
   rollout.receive({ ...state, policies: listed(policy("db", "web")), hasClusterPolicies: true });
   expect(rollout.endpoints(state.endpoints)).toMatchObject([{ pod: "unknown" }]);
+});
+
+describe("among the operator and two tenants", () => {
+  const names = ["op", "t1", "t2"];
+  const networksWith = (stage: string) =>
+    new Map(
+      names.map((name, i) => {
+        const labels = { ...(i > 0 && { [tenantLabel]: name }), stage: name === "t1" ? stage : "dev" };
+        return [name, defineNetwork({ name, pools: [{ cidr: `10.${i}.0.0/16` }], labels }, 0)];
+      }),
+    );
+  const endpoints = names.map((network, i) => ({ network, ips: [parseIp(`10.${i}.0.2`)], labels: {} }));
+  const admitting = (network: string, app = "web", peer = {}) =>
+    writtenPolicy(network, app, {
+      ingress: [{ from: [{ ...peer, podSelector: { matchLabels: { app } } }] }],
+    });
+  const [op, t1, t2] = [admitting("op"), admitting("t1"), admitting("t2")];
+
+  function start(...policies: readonly NetworkPolicy[]) {
+    const opened = open({ networks: networksWith("dev"), endpoints, policies: listed(...policies) });
+    const { rollout, state, loads } = opened;
+    return {
+      ...opened,
+      receive: (...all: readonly NetworkPolicy[]) => rollout.receive({ ...state, policies: listed(...all) }),
+      inForce: () => new Set(rollout.policies?.all),
+      delayed: () => endpoints.filter((each) => rollout.concerns(each)).map(({ network }) => network),
+      switched: () => loads.map(({ owners }) => [...owners].map((owner) => owner ?? "op").sort()),
+    };
+  }
+
+  test("a pending selector delays neither the change nor the container of another owner", () => {
+    const { receive, learn, inForce, delayed, switched } = start();
+    receive(t1);
+    receive(t1, op);
+    expect(delayed()).toEqual(["op", "t1"]);
+    learn(op);
+    expect([inForce(), delayed(), switched()]).toEqual([new Set([op]), ["t1"], [["op"]]]);
+    learn();
+    expect([inForce(), delayed(), switched()]).toEqual([new Set([op, t1]), [], [["op"], ["t1"]]]);
+  });
+
+  test("a change of two owners comes into force at once, with their earlier changes and by the earliest deadline", async () => {
+    const { clock, receive, learn, inForce, switched } = start();
+    const further = [admitting("op", "db"), admitting("t1", "db")];
+    receive(t1);
+    await clock.advance(policyChangeLimits.policyChangeWaitMs - 1);
+    receive(t1, op);
+    receive(t1, op, t2);
+    receive(t1, op, t2, ...further);
+    for (const each of [op, ...further]) learn(each);
+    expect(inForce()).toEqual(new Set());
+    await clock.advance(1);
+    expect([inForce(), switched()]).toEqual([new Set([t1, op, ...further]), [["op", "t1"]]]);
+  });
+
+  test("a tenant's edits do not join a shared change that the kernel is loading", async () => {
+    const { rollout, receive, learn, inForce, switched, loads } = start();
+    learn();
+    receive(op, t1);
+    receive(op);
+    receive(op, t2);
+    expect(inForce()).toEqual(new Set([op, t1, t2]));
+    loads[0]?.resolve();
+    await rollout.loaded("t1");
+    expect([inForce(), switched()]).toEqual([new Set([op, t2]), [["op", "t1"], ["t2"], ["t1"]]]);
+  });
+
+  test("new labels of a network are a change of all owners whose peers they change", () => {
+    const ofStage = (stage: string) => ({ namespaceSelector: { matchLabels: { stage } } });
+    const policies = [admitting("op", "web", ofStage("prod")), admitting("t2", "web", ofStage("test"))];
+    const { rollout, state, learn, switched } = start(...policies);
+    learn();
+    rollout.receive({ ...state, networks: networksWith("prod") });
+    expect(switched()).toEqual([["op", "t1"]]);
+  });
 });

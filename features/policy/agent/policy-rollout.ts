@@ -1,185 +1,226 @@
 /**
- * Decides when a node switches to the policies and labels that it has received. It switches to all of them at once, when
- * it knows the members of every group that they need here, and at the latest after `policyChangeWaitMs`. Until then it
- * enforces the previous policies, with the previous labels of networks and pods. Endpoints come and go meanwhile.
+ * Decides when a node switches to the policies and labels that it has received. It switches to all of one change at once,
+ * when it knows the members of every group that the change's owners need here, and at the latest after `policyChangeWaitMs`.
+ * Until then these owners keep their previous policies and labels. Endpoints come and go meanwhile.
  *
- * Cost: one look at each endpoint per change, and one search of its policies if those or its labels have changed.
+ * Always holds:
+ * - Waiting changes with a common owner are one change. Other changes do not wait for each other.
+ * - An owner's next change waits until the kernel has its previous one. A tenant that keeps editing a large policy therefore
+ *   cannot hold up a change that it shares with others.
+ *
+ * Cost: one look at each endpoint per change, and one search of its policies while a change waits.
  */
-import { isDeepStrictEqual } from "node:util";
-import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { detach } from "../../../base/defects/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import {
   groupIdsOf,
   labelSetsOf,
   type NetworkPolicy,
-  type Pod,
   SelectorIndex,
   scopeOf,
   selects,
 } from "../../../policy/index.ts";
-import type { PolicyEndpoint } from "../kernel/filter-input.ts";
+import type { JointChange, Owner, PolicyEndpoint } from "../kernel/filter-input.ts";
 import type { FabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";
-
-/** Everything whose change can give an endpoint other rules. */
-export interface PolicyState {
-  readonly policies: FabricPolicies;
-  readonly networks: FabricView["networks"];
-  readonly endpoints: readonly PolicyEndpoint[];
-  readonly hasClusterPolicies: boolean;
-}
+import type { PeerMembers } from "./peer-members.ts";
+import {
+  changeBetween,
+  heldBack,
+  ownerOf,
+  type PolicyState,
+  podsOf,
+  withLabels,
+  withPods,
+} from "./policy-state.ts";
 
 export interface PolicyRolloutOptions {
   readonly clock: Clock;
-  /** Subscribes to these groups instead of those of the previous call. Returns whether all their members are known. */
-  readonly prepare: (groups: ReadonlySet<string>) => boolean;
-  /** Called when a state has come into force. */
+  readonly members: Pick<PeerMembers, "prepare" | "isKnown">;
+  /** Called when a change has come into force. Resolves when the kernel has it, or has failed to load it. */
+  readonly load: (change: JointChange) => Promise<void>;
+  /** Called when other policies have come into force, or a change that had to wait. */
   readonly onSwitch: () => void;
 }
 
 interface Waiting {
-  readonly state: PolicyState;
-  readonly groups: ReadonlySet<string>;
-  readonly deadline: Timer;
+  owners: ReadonlySet<Owner>;
+  groups: ReadonlySet<string>;
+  /** Undefined when it has passed. */
+  deadline: Timer | undefined;
 }
-
-const noGroups: ReadonlySet<string> = new Set();
 
 export class PolicyRollout {
   readonly #options: PolicyRolloutOptions;
-  #enforced: PolicyState | undefined;
-  #pods: ReadonlyMap<Ip, Pod> = new Map();
-  #waiting: Waiting | undefined;
-  readonly #views = new WeakMap<FabricView, FabricView>();
+  #states: { readonly received: PolicyState; readonly enforced: PolicyState } | undefined;
+  /** The oldest first. */
+  readonly #waiting = new Set<Waiting>();
+  readonly #loading = new Map<Owner, Promise<void>>();
+  #view: { readonly of: FabricView; readonly labelled: object; readonly view: FabricView } | undefined;
 
   constructor(options: PolicyRolloutOptions) {
     this.#options = options;
   }
 
   get policies(): FabricPolicies | undefined {
-    return this.#enforced?.policies;
+    return this.#states?.enforced.policies;
   }
 
   get isWaiting(): boolean {
-    return this.#waiting !== undefined;
+    return this.#waiting.size > 0;
   }
 
-  /** Puts a state into force without waiting. */
+  /** Puts a state into force before the first pass of the filter. */
   enforce(state: PolicyState): void {
-    const isSwitch = this.isWaiting || state.policies !== this.#enforced?.policies;
-    this.close();
-    this.#enforced = state;
-    this.#pods = podsOf(state.endpoints);
-    this.#options.prepare(noGroups);
+    const isSwitch = state.policies !== this.policies;
+    this.#states = { received: state, enforced: state };
+    this.#prepare();
     if (isSwitch) this.#options.onSwitch();
   }
 
-  receive(state: PolicyState): void {
-    const { clock, prepare } = this.#options;
-    const present = podsOf(state.endpoints);
-    // A later pod with the same address must not inherit the labels.
-    this.#pods = new Map([...present].map(([ip, pod]) => [ip, this.#pods.get(ip) ?? pod]));
-    const groups = this.#differs(state, present) ? neededGroups(state) : noGroups;
-    if (prepare(groups)) {
-      this.enforce(state);
-      return;
-    }
-    const deadline =
-      this.#waiting?.deadline ??
-      clock.setTimer(policyChangeLimits.policyChangeWaitMs, () => {
-        if (this.#waiting) this.enforce(this.#waiting.state);
-      });
-    this.#waiting = { state, groups, deadline };
+  receive(received: PolicyState): void {
+    if (!this.#states) return this.enforce(received);
+    const { policies } = this;
+    const { owners } = changeBetween(this.#states.received, received);
+    if (owners.size > 0) this.#await(owners);
+    this.#states = { received, enforced: heldBack(received, this.#states.enforced, this.#heldOwners()) };
+    const needing = this.isWaiting ? selectingPolicies(received) : [];
+    const byOwner = Map.groupBy(needing, ({ network }) => ownerOf(received, network));
+    for (const waiting of this.#waiting)
+      waiting.groups = new Set(
+        [...waiting.owners].flatMap((owner) => byOwner.get(owner)?.flatMap(groupIdsOf) ?? []),
+      );
+    this.#prepare();
+    this.#switch();
+    if (policies !== this.policies) this.#options.onSwitch();
   }
 
   /** Call it when more members may be known. */
   review(): void {
-    if (this.#waiting && this.#options.prepare(this.#waiting.groups)) this.enforce(this.#waiting.state);
+    if (this.#switch()) this.#options.onSwitch();
   }
 
   /** Whether a waiting policy may select this endpoint. */
   concerns(endpoint: PolicyEndpoint): boolean {
-    if (!this.#waiting) return false;
-    if (endpoint.pod && !this.#enforced?.hasClusterPolicies) return true;
-    const enforced = new Set(this.#enforced?.policies.all);
-    return this.#waiting.state.policies.all.some(
+    if (!this.isWaiting || !this.#states) return false;
+    const { received, enforced } = this.#states;
+    if (endpoint.pod && !enforced.hasClusterPolicies && this.#heldOwners().has(undefined)) return true;
+    const inForce = new Set(enforced.policies.all);
+    return received.policies.all.some(
       (policy) =>
-        !enforced.has(policy) &&
+        !inForce.has(policy) &&
         (selects(policy, endpoint) || (!endpoint.labels && policy.network === endpoint.network)),
     );
   }
 
+  /** Resolves when the kernel has the change that is in force for the owner of this network. */
+  async loaded(network: string): Promise<void> {
+    if (this.#states) await this.#loading.get(ownerOf(this.#states.received, network));
+  }
+
   /** Returns the current endpoints with the labels that are in force. A pod's new labels are visible before `receive`. */
   endpoints(current: readonly PolicyEndpoint[]): readonly PolicyEndpoint[] {
-    const enforced = this.#enforced;
-    if (!enforced || (!this.#waiting && this.#pods.size === 0)) return current;
-    return current.map((endpoint) => {
-      const network = this.#waiting && enforced.networks.get(endpoint.network);
-      const listed = network ? { ...endpoint, networkLabels: network.labels } : endpoint;
-      const [ip] = endpoint.ips;
-      if (typeof endpoint.pod !== "object" || !ip) return listed;
-      const pod = enforced.hasClusterPolicies ? (this.#pods.get(ip) ?? endpoint.pod) : "unknown";
-      return pod === endpoint.pod ? listed : { ...listed, pod };
+    if (!this.#states) return current;
+    const { enforced } = this.#states;
+    const listed = withPods(current, podsOf(enforced));
+    if (!this.isWaiting) return listed;
+    return listed.map((endpoint) => {
+      const network = enforced.networks.get(endpoint.network);
+      return {
+        ...endpoint,
+        ...(network && { networkLabels: network.labels }),
+        ...(endpoint.pod && !enforced.hasClusterPolicies && { pod: "unknown" as const }),
+      };
     });
   }
 
   /** Returns the current view with the labels of networks that are in force; the same object while both stay. */
   view(current: FabricView): FabricView {
-    const enforced = this.#waiting && this.#enforced;
-    if (!enforced) return current;
-    const known = this.#views.get(current);
-    if (known && isSameLabels(known.networks, enforced.networks)) return known;
-    const networks = new Map(current.networks);
-    for (const [name, { labels = {} }] of enforced.networks) {
-      const network = networks.get(name);
-      if (network) networks.set(name, { ...network, labels });
-    }
-    const view = { ...current, networks };
-    this.#views.set(current, view);
-    return view;
+    const labelled = this.isWaiting && this.#states?.enforced.networks;
+    if (!labelled || labelled === current.networks) return current;
+    if (this.#view?.of !== current || this.#view.labelled !== labelled)
+      this.#view = {
+        of: current,
+        labelled,
+        view: { ...current, networks: withLabels(current.networks, labelled) },
+      };
+    return this.#view.view;
   }
 
   close(): void {
-    this.#waiting?.deadline.cancel();
-    this.#waiting = undefined;
+    for (const { deadline } of this.#waiting) deadline?.cancel();
+    this.#waiting.clear();
   }
 
-  #differs(state: PolicyState, pods: ReadonlyMap<Ip, Pod>): boolean {
-    const enforced = this.#enforced;
-    return (
-      state.policies !== enforced?.policies ||
-      !isSameLabels(state.networks, enforced.networks) ||
-      pods.entries().some(([ip, pod]) => this.#pods.get(ip) !== pod)
-    );
+  /** A change that joins earlier ones gets the deadline of the oldest. */
+  #await(owners: ReadonlySet<Owner>): void {
+    const [oldest, ...others] = [...this.#waiting].filter((each) => !each.owners.isDisjointFrom(owners));
+    const waiting: Waiting = oldest ?? {
+      owners,
+      groups: new Set(),
+      deadline: this.#options.clock.setTimer(policyChangeLimits.policyChangeWaitMs, () => {
+        waiting.deadline = undefined;
+        this.review();
+      }),
+    };
+    waiting.owners = others.reduce((all, each) => all.union(each.owners), waiting.owners.union(owners));
+    for (const each of others) this.#end(each);
+    this.#waiting.add(waiting);
   }
-}
 
-function podsOf(endpoints: readonly PolicyEndpoint[]): ReadonlyMap<Ip, Pod> {
-  const pods = new Map<Ip, Pod>();
-  for (const { ips, pod } of endpoints) if (ips[0] && typeof pod === "object") pods.set(ips[0], pod);
-  return pods;
-}
+  /** Puts the changes into force that wait for nothing. Returns whether there was one. */
+  #switch(): boolean {
+    const { size } = this.#waiting;
+    const isLoading = ({ owners }: Pick<Waiting, "owners">) => !owners.isDisjointFrom(this.#loading);
+    for (const waiting of this.#waiting) {
+      if (!this.#states || isLoading(waiting)) continue;
+      if (waiting.deadline && !this.#options.members.isKnown(waiting.groups)) continue;
+      const { received, enforced } = this.#states;
+      const next = heldBack(received, enforced, this.#heldOwners().difference(waiting.owners));
+      // Another owner may have begun to select a network whose labels were waiting.
+      const change = changeBetween(enforced, next);
+      if (isLoading(change)) continue;
+      this.#end(waiting);
+      this.#states = { received, enforced: next };
+      const loaded = this.#options.load(change).finally(() => {
+        for (const owner of change.owners) this.#loading.delete(owner);
+        this.review();
+      });
+      for (const owner of change.owners) this.#loading.set(owner, loaded);
+      detach("load a change of policies", loaded);
+    }
+    if (this.#waiting.size === size) return false;
+    this.#prepare();
+    return true;
+  }
 
-/** Compares the networks that both have. */
-function isSameLabels(one: PolicyState["networks"], other: PolicyState["networks"]): boolean {
-  return (
-    one === other ||
-    one.values().every(({ name, labels = {} }) => {
-      const namesake = other.get(name);
-      return !namesake || isDeepStrictEqual(labels, namesake.labels ?? {});
-    })
-  );
+  #end(waiting: Waiting): void {
+    waiting.deadline?.cancel();
+    this.#waiting.delete(waiting);
+  }
+
+  #heldOwners(): ReadonlySet<Owner> {
+    return new Set(this.#waiting.values().flatMap(({ owners }) => owners));
+  }
+
+  #prepare(): void {
+    this.#options.members.prepare(new Set(this.#waiting.values().flatMap(({ groups }) => groups)));
+  }
 }
 
 /** The policies with groups, by their scope. */
 const indexes = new WeakMap<readonly NetworkPolicy[], ReadonlyMap<string, SelectorIndex<NetworkPolicy>>>();
 
+type Selectable = Pick<PolicyState, "policies" | "endpoints">;
+
 /** Returns the groups of all policies that select one of the endpoints. */
-export function neededGroups({
-  policies: { all },
-  endpoints,
-}: Pick<PolicyState, "policies" | "endpoints">): ReadonlySet<string> {
+export function neededGroups(state: Selectable): ReadonlySet<string> {
+  return new Set(selectingPolicies(state).values().flatMap(groupIdsOf));
+}
+
+/** Leaves out the policies without groups. */
+function selectingPolicies({ policies: { all }, endpoints }: Selectable): ReadonlySet<NetworkPolicy> {
   const byScope = indexes.get(all) ?? indexByScope(all);
   indexes.set(all, byScope);
   const selecting = new Set<NetworkPolicy>();
@@ -191,7 +232,7 @@ export function neededGroups({
     for (const policy of [...(asContainer ?? []), ...(asPod ?? [])])
       if (!selecting.has(policy) && selects(policy, endpoint)) selecting.add(policy);
   }
-  return new Set(selecting.values().flatMap(groupIdsOf));
+  return selecting;
 }
 
 function indexByScope(policies: readonly NetworkPolicy[]): ReadonlyMap<string, SelectorIndex<NetworkPolicy>> {

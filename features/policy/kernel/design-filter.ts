@@ -31,13 +31,13 @@ import type { PolicyChain } from "./policy-chain.ts";
 import { type Failures, policyFailure, withoutRefused } from "./refused-policies.ts";
 import { Selections } from "./selections.ts";
 
-export interface DesignFacts extends Pick<LoadingFacts, "loaded" | "isWhole" | "arriving"> {
+export interface DesignFacts extends Pick<LoadingFacts, "loaded" | "isWhole" | "arriving" | "changes"> {
   /** The policies that the kernel does not accept. */
   readonly refused: ReadonlyMap<NetworkPolicy, FabricError>;
 }
 
 /** Without `table`, no network has a policy, and no pod of this node is restricted. */
-export interface FilterDesign extends Loaded, Pick<LoadingStep, "waiting"> {
+export interface FilterDesign extends Loaded, Pick<LoadingStep, "waiting" | "unfinished"> {
   /** A further pass has work to do. */
   readonly isLoading: boolean;
   readonly failures: Failures;
@@ -54,6 +54,7 @@ const fromNothing: DesignFacts = {
   loaded: undefined,
   isWhole: true,
   arriving: new Set(),
+  changes: new Set(),
   refused: new Map(),
 };
 
@@ -61,6 +62,7 @@ const withoutTable: FilterDesign = {
   table: undefined,
   verdicts: undefined,
   waiting: new Set(),
+  unfinished: new Set(),
   isLoading: false,
   failures: new Map(),
 };

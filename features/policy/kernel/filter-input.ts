@@ -39,6 +39,17 @@ export interface LearnedAddress {
   readonly expiresAtMs: number;
 }
 
+/** A tenant, or undefined for the operator. */
+export type Owner = string | undefined;
+
+/** A change of policies and labels that must take effect at one moment. */
+export interface JointChange {
+  /** The owners of all networks whose endpoints can get other rules. */
+  readonly owners: ReadonlySet<Owner>;
+  /** The policies that come or go, or whose peers are relabelled. */
+  readonly policies: readonly NetworkPolicy[];
+}
+
 export interface FilterInput {
   readonly policies: readonly NetworkPolicy[];
   readonly networks: readonly PolicyNetwork[];

@@ -1,17 +1,19 @@
 /**
  * Decides how much of a change one pass gives to the kernel, so that no container waits for the policies of another. Pure.
  *
- * The running endpoints of one owner, which is a tenant or the operator, switch together, because a mixture of two
- * versions would be a third one. An endpoint that arrives, or that is closed, switches alone.
+ * The running endpoints of all owners of one change switch together, because a mixture of two versions would be a third
+ * one. Those of each other owner do so too. An endpoint that arrives, or that is closed, switches alone unless the change selects it.
  *
  * Such a unit switches at once if the kernel lacks little of what it needs. Otherwise its endpoints keep their verdicts,
  * while each pass loads one slice of chains and selections that nothing uses yet. The units take turns. Large lists
  * also leave the kernel in slices.
  */
 import type { Ip } from "../../../base/addr/index.ts";
+import { selects } from "../../../policy/index.ts";
 import { closedChain, type EndpointChain, openChain } from "./endpoint-chain.ts";
 import { chainsOf, type Verdict, type Verdicts } from "./endpoint-verdicts.ts";
 import { type Piece, withNeeds } from "./filter-chain.ts";
+import type { JointChange, Owner } from "./filter-input.ts";
 import { type Direction, directions, type FilterTable, type Selection } from "./filter-table.ts";
 import { filterLimits, ruleWeight } from "./limits.ts";
 
@@ -29,10 +31,14 @@ export interface LoadingFacts {
   readonly isWhole: boolean;
   /** Addresses of endpoints that have no interface yet. */
   readonly arriving: ReadonlySet<Ip>;
+  /** The changes that the kernel may lack. No two have an owner in common. */
+  readonly changes: ReadonlySet<JointChange>;
   /** Chooses the unit that gets the slice. */
   readonly turn: number;
   readonly sizeOf: (selection: Selection) => number;
 }
+
+type Unit = JointChange | Owner | Verdict;
 
 export interface LoadingStep {
   readonly verdicts: Verdicts;
@@ -40,6 +46,8 @@ export interface LoadingStep {
   readonly spare: readonly Piece[];
   /** The addresses whose verdict is not the desired one yet. */
   readonly waiting: ReadonlySet<Ip>;
+  /** The units of these addresses. */
+  readonly unfinished: ReadonlySet<Unit>;
 }
 
 export function loadingStep(facts: LoadingFacts): LoadingStep {
@@ -54,9 +62,10 @@ export function loadingStep(facts: LoadingFacts): LoadingStep {
     isWhole ||
     missingOf(unit).reduce((sum, piece) => sum + weightOf(piece), 0) <= filterLimits.filterSliceElements;
   if (loaded?.verdicts === desired || isSmall(desired.all))
-    return { verdicts: desired, spare: [], waiting: new Set() };
+    return { verdicts: desired, spare: [], waiting: new Set(), unfinished: new Set() };
   const former = formerVerdicts(facts);
-  const large = [...unitsOf(facts, former)].filter((unit) => !isSmall(unit));
+  const units = [...unitsOf(facts, former)].filter(([, unit]) => !isSmall(unit));
+  const large = units.map(([, unit]) => unit);
   const held = new Set(large.flat());
   const slice = firstSlice(missingOf(large[facts.turn % large.length] ?? []), weightOf);
   return {
@@ -66,6 +75,7 @@ export function loadingStep(facts: LoadingFacts): LoadingStep {
         : { ...desired, all: desired.all.map((each) => (held.has(each) ? former(each) : each)) },
     spare: [...withNeeds(large.flat().flatMap(chainsOf)).filter(isLoaded), ...slice],
     waiting: new Set(held.values().flatMap(({ endpoint }) => endpoint.ips)),
+    unfinished: new Set(units.map(([key]) => key)),
   };
 }
 
@@ -87,19 +97,23 @@ function firstSlice<T>(pieces: readonly T[], weightOf: (piece: T) => number): re
 
 /** Leaves out the endpoints whose verdict stays. */
 function unitsOf(
-  { desired }: LoadingFacts,
+  { desired, changes }: LoadingFacts,
   former: (verdict: Verdict) => Verdict,
-): Iterable<readonly Verdict[]> {
-  const units = new Map<Verdict | string | undefined, Verdict[]>();
+): ReadonlyMap<Unit, readonly Verdict[]> {
+  const units = new Map<Unit, Verdict[]>();
   for (const verdict of desired.all) {
     const before = former(verdict);
     const pairs = directions.map((direction) => [before[direction], inEffect(verdict, direction, desired)]);
     if (pairs.every(([a, b]) => a?.name === b?.name) && before.resolver?.name === verdict.resolver?.name)
       continue;
-    const isAlone = pairs.flat().includes(closedChain);
-    units.getOrInsert(isAlone ? verdict : desired.tenants.get(verdict.endpoint.network), []).push(verdict);
+    const { endpoint } = verdict;
+    const owner = desired.tenants.get(endpoint.network);
+    const change = changes.values().find(({ owners }) => owners.has(owner));
+    const isAlone =
+      pairs.flat().includes(closedChain) && !change?.policies.some((each) => selects(each, endpoint));
+    units.getOrInsert(isAlone ? verdict : (change ?? owner), []).push(verdict);
   }
-  return units.values();
+  return units;
 }
 
 /** Returns a function for the verdict that the kernel gives to an endpoint now. */

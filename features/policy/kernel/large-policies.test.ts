@@ -228,12 +228,40 @@ describe("in the kernel", () => {
     const open = among(expected([]), "a");
     const restricted = among(expected([fromWeb("b")]), "b");
     set([huge, fromWeb("b")]);
-    await filter.admit(ipsOf("b2"));
+    const large = filter.switchTo({ owners: new Set(["a"]), policies: [huge] });
+    const small = filter.switchTo({ owners: new Set([undefined]), policies: [fromWeb("b")] });
+    await Promise.all([small, filter.admit(ipsOf("b2"))]);
     const probed = rig.probe();
     expect([among(probed, "a"), among(probed, "b")]).toEqual([open, restricted]);
-    await filter.update();
+    await large;
     expect(filter.restricts("ingress", parseIp("10.1.0.1"))).toBe(true);
   }, 60_000);
+
+  test("a change of two owners switches in one transaction, also for a container that starts meanwhile", async () => {
+    // The restriction moves from the clients in `b` to the servers in `a`, and back.
+    const ofClients = writtenPolicy("b", "closed", { policyTypes: ["Egress"] });
+    await start([ofClients], without("b2"));
+    const states = [expected([ofClients]), expected([huge])];
+    const nftApply = kernel.nftApply.bind(kernel);
+    const probes: string[][] = [];
+    vi.spyOn(kernel, "nftApply").mockImplementation(async (script, options) => {
+      await nftApply(script, options);
+      probes.push(rig.probe());
+    });
+    const change = { owners: new Set(["a", undefined]), policies: [ofClients, huge] };
+    set([huge]);
+    const switched = filter.switchTo(change);
+    await filter.admit(ipsOf("b2"));
+    await switched;
+    const loading = probes.splice(0);
+    expect([loading.length > 4, loading.at(-1)]).toEqual([true, states[1]]);
+    // The new container is closed until the switch.
+    const earlier = states[0]?.filter((text) => !text.includes("b2"));
+    for (const probed of loading) expect([earlier, states[1]]).toContainEqual(probed);
+    set([ofClients]);
+    await Promise.all([filter.switchTo(change), filter.update()]);
+    for (const probed of probes) expect(states).toContainEqual(probed);
+  }, 120_000);
 
   test("a container with a large policy is closed until it is loaded, and its neighbour starts before it", async () => {
     const policies = [{ ...huge, endpoints: writtenPolicy("a", "db", app("db")).endpoints }];

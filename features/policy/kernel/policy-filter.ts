@@ -23,7 +23,7 @@ import { declared } from "../declared.ts";
 import { type FilterDesign, FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { EndpointSets } from "./endpoint-sets.ts";
-import type { FilterInput, LearnedAddress } from "./filter-input.ts";
+import type { FilterInput, JointChange, LearnedAddress } from "./filter-input.ts";
 import { filterTables } from "./filter-parts.ts";
 import { type Direction, type FilterTable, open, type PolicyRefusal } from "./filter-table.ts";
 import { LearnedSets, type Lifetimes, timedElements } from "./learned-sets.ts";
@@ -63,6 +63,8 @@ export class PolicyFilter {
   #applied: FilterDesign | undefined;
   /** Addresses of endpoints that wait in `admit`. */
   readonly #arriving = new Set<Ip>();
+  /** The changes that wait in `switchTo`. */
+  readonly #changes = new Set<JointChange>();
   readonly #refused = new Map<NetworkPolicy, FabricError>();
   #retrial: Timer | undefined;
   /** Set before `#applied`, because samples can arrive before the nft that starts them has ended. */
@@ -165,6 +167,19 @@ export class PolicyFilter {
       if (refusal) throw refusal;
     } finally {
       for (const ip of ips) this.#arriving.delete(ip);
+    }
+  }
+
+  /**
+   * Resolves when the kernel has switched to a change, which it does in one transaction. Call it in the turn in which the
+   * input gets the change. @throws as `pass`; the next pass then writes the whole table at once
+   */
+  async switchTo(change: JointChange): Promise<void> {
+    this.#changes.add(change);
+    try {
+      await this.#passWhile(({ unfinished }) => unfinished.has(change) && !this.#isStopped);
+    } finally {
+      this.#changes.delete(change);
     }
   }
 
@@ -312,6 +327,7 @@ export class PolicyFilter {
       loaded: this.#applied,
       isWhole: found !== undefined,
       arriving: this.#arriving,
+      changes: this.#changes,
       refused: this.#refused,
     };
     if (!found?.size) return this.#designer.design(input, facts);

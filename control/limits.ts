@@ -25,6 +25,11 @@ export const controlServerLimits = {
   viewPartBytes: 256 * 1024,
   /** Views per agent. */
   viewsPerAgentMax: 10_000,
+  /**
+   * Further views that each tenant adds to the limits of an agent and a server. They suffice for `tenantSelectorsMax` in three
+   * versions of its policies: in the kernel, being loaded, and waiting.
+   */
+  viewsPerTenant: 3000,
   /** Maximum number of open views on the server, for all agents together. */
   viewsOpenMax: 100_000,
   /** Maximum number of keys in the view of a key/value subtree; a larger one is reported without keys. */

@@ -175,6 +175,11 @@ export class ControlClient {
     return this.#views.open(view);
   }
 
+  /** Makes room for the views that the policies of so many tenants can need. */
+  reserveViews(tenantCount: number): void {
+    this.#views.tenantCount = tenantCount;
+  }
+
   /** Resolves when the server holds all current registrations. @throws CONTROL_UNAVAILABLE, the server's refusal */
   flushRegistrations(): Promise<number> {
     return this.#sync?.flush() ?? Promise.resolve(0);

@@ -5,7 +5,7 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { detach } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { ControlClientLimits } from "../limits.ts";
+import { type ControlClientLimits, controlServerLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
 import { isSavedAtOnce } from "../view-items.ts";
 import { decodeError } from "../wire-error.ts";
@@ -28,6 +28,8 @@ export interface ViewTableOptions {
 }
 
 export class ViewTable {
+  /** Each tenant adds `viewsPerTenant` to the limit. */
+  tenantCount = 0;
   readonly #options: ViewTableOptions;
   readonly #views = new Map<string, MirroredView>();
   /** Unused views that the cache has yet to save or remove. */
@@ -50,7 +52,8 @@ export class ViewTable {
     const { limits, clock, cache, onFailure } = this.#options;
     let view = this.#views.get(name);
     if (!view) {
-      if (this.#views.size >= limits.viewsMax) throw limitReached(name, limits.viewsMax);
+      const max = limits.viewsMax + this.tenantCount * controlServerLimits.viewsPerTenant;
+      if (this.#views.size >= max) throw limitReached(name, max);
       view = new MirroredView(name, clock, {
         cache,
         saveDelayMs: isSavedAtOnce(name) ? 0 : limits.viewSaveDelayMs,

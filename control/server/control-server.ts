@@ -154,7 +154,7 @@ export class ControlServer {
       ...(options.trust ? [trustViewSource(options.trust, store)] : []),
       ...(options.views ?? []),
     ];
-    this.#hub = new ViewHub(sources, clock, limits);
+    this.#hub = new ViewHub(sources, clock, limits, () => registry.tenancy.tenants.size);
     this.#grpc = this.#newGrpc({ isAuthenticated: true });
     const log = (event: ControlServerEvent) => options.log?.(event);
     const { pools, leave, http } = options;

@@ -41,7 +41,7 @@ export class Subscriptions {
   subscribe(request: Subscribe, node: string): void {
     const name = request.view;
     this.unsubscribe(name);
-    const { viewsPerAgentMax } = this.#limits;
+    const viewsPerAgentMax = this.#limits.viewsPerAgentMax + this.#hub.tenantViews;
     if (name.length > viewNameMax || this.#subscriptions.size >= viewsPerAgentMax) {
       this.#refuse(name.slice(0, viewNameMax), limitReached(viewsPerAgentMax));
       return;

@@ -26,11 +26,18 @@ export class ViewHub {
   readonly #sources: readonly ViewSource[];
   readonly #clock: Clock;
   readonly #limits: ControlServerLimits;
+  readonly #tenantCount: () => number;
   readonly #slots = new Map<string, Slot>();
   /** Views without subscribers, the longest unused first. */
   readonly #lingering = new Map<string, Slot>();
 
-  constructor(sources: readonly ViewSource[], clock: Clock, limits: ControlServerLimits) {
+  constructor(
+    sources: readonly ViewSource[],
+    clock: Clock,
+    limits: ControlServerLimits,
+    tenantCount = () => 0,
+  ) {
+    this.#tenantCount = tenantCount;
     this.#sources = sources;
     this.#clock = clock;
     this.#limits = limits;
@@ -38,6 +45,11 @@ export class ViewHub {
 
   get size(): number {
     return this.#slots.size;
+  }
+
+  /** The room for the selectors of tenants, beyond the other limits. */
+  get tenantViews(): number {
+    return this.#tenantCount() * this.#limits.viewsPerTenant;
   }
 
   get prefixes(): readonly string[] {
@@ -84,7 +96,7 @@ export class ViewHub {
   }
 
   #open(name: string): Slot {
-    const { viewsOpenMax } = this.#limits;
+    const viewsOpenMax = this.#limits.viewsOpenMax + this.tenantViews;
     if (this.#slots.size >= viewsOpenMax) this.#dropLongestUnused();
     if (this.#slots.size >= viewsOpenMax) {
       throw new FabricError(

@@ -39,7 +39,7 @@ export interface NodePoliciesOptions {
   readonly node: string;
   readonly kernel: Kernel;
   readonly clock: Clock;
-  readonly client: Pick<ControlClient, "subscribe" | "state">;
+  readonly client: Pick<ControlClient, "subscribe" | "reserveViews" | "state">;
   readonly fabric: ViewHandle;
   readonly dataplane: Dataplane;
   readonly labels: LabelSource;
@@ -391,10 +391,11 @@ export class NodePolicies {
 
   /** Publishes the memberships for the received policies and labels, and puts those into force as soon as possible. */
   #publish(): void {
-    const { peers, dataplane } = this.#options;
+    const { peers, dataplane, client } = this.#options;
     this.#endpoints.prune();
     const endpoints = this.#endpoints.list();
     const { view } = dataplane;
+    client.reserveViews(view.tenants.size);
     peers.set({ policies: this.#received.all, endpoints: [...endpoints, this.#endpoints.node()], view });
     const { hasClusterPolicies } = this.#endpoints;
     const state = { policies: this.#received, networks: view.networks, endpoints, hasClusterPolicies };

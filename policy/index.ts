@@ -56,7 +56,13 @@ export {
 } from "./pod.ts";
 export { defaultPolicyNetwork, inAuditMode, plainPolicy, policyOf } from "./policy-of.ts";
 export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
-export { isLargePolicy, policyBytesMax, policyRulesBytesMax, sizeMistake } from "./policy-size.ts";
+export {
+  isLargePolicy,
+  policyBytesMax,
+  policyRulesBytesMax,
+  rangeBytesOf,
+  sizeMistake,
+} from "./policy-size.ts";
 export { assertEffective, auditWarnings, policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 export {

@@ -20,17 +20,22 @@ export function isLargePolicy(policy: KubernetesPolicy): boolean {
   return bytesOf(policy) > policyRulesBytesMax;
 }
 
-/** Returns the cause and the fix if the policy is too large, as a sentence without its subject. */
-export function sizeMistake(policy: KubernetesPolicy): string | undefined {
-  if (!isLargePolicy(policy)) return undefined;
-  const fix = "split it into several policies, as they add up";
-  if (bytesOf(policy) > policyBytesMax) return `has more than ${policyBytesMax} bytes; ${fix}`;
+/** Returns the part of its size that its `ipBlock` entries take. */
+export function rangeBytesOf(policy: KubernetesPolicy): number {
   const withoutBlocks = JSON.stringify(policy, (key, value: unknown) =>
     (key === "from" || key === "to") && Array.isArray(value)
       ? value.filter(({ ipBlock }) => !ipBlock)
       : value,
   );
-  return Buffer.byteLength(withoutBlocks) > policyRulesBytesMax
+  return bytesOf(policy) - Buffer.byteLength(withoutBlocks);
+}
+
+/** Returns the cause and the fix if the policy is too large, as a sentence without its subject. */
+export function sizeMistake(policy: KubernetesPolicy): string | undefined {
+  if (!isLargePolicy(policy)) return undefined;
+  const fix = "split it into several policies, as they add up";
+  if (bytesOf(policy) > policyBytesMax) return `has more than ${policyBytesMax} bytes; ${fix}`;
+  return bytesOf(policy) - rangeBytesOf(policy) > policyRulesBytesMax
     ? `has more than ${policyRulesBytesMax} bytes beside its ipBlock entries; ${fix}`
     : undefined;
 }

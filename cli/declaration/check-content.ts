@@ -22,6 +22,11 @@ export function isFreeText(place: YamlPath): boolean {
   return freeFields.has(place.at(-2)) && place.at(-3) !== "taggedAddresses" && place[0] !== "policies";
 }
 
+/** Whether the value at this place counts only towards the size of the whole set. */
+export function isBulk(place: YamlPath): boolean {
+  return place[0] === "keys" || (place[0] === "policies" && place.includes("ipBlock"));
+}
+
 /**
  * Returns a copy without the fields that have no value, which count as absent. Free text, labels and annotations without a
  * value stay, for the schema to refuse: absent would remove a key, or make a selector match more. @throws a refusal
@@ -30,11 +35,11 @@ export function checkContent(root: unknown, { invalid, tooLarge }: Refusals): un
   const place: (string | number)[] = [];
   const around = new Set<object>();
   let chars = 0;
-  let charsBesideKeys = 0;
+  let otherChars = 0;
   const count = (text: string) => {
     chars += text.length + 1;
-    if (place[0] !== "keys") charsBesideKeys += text.length + 1;
-    if (chars > setLimits.setBytesMax || charsBesideKeys > setLimits.setEntriesBytesMax)
+    if (!isBulk(place)) otherChars += text.length + 1;
+    if (chars > setLimits.setBytesMax || otherChars > setLimits.setEntriesBytesMax)
       throw tooLarge(place, Buffer.byteLength(text));
     if (!text.isWellFormed())
       throw invalid(place, "the text has half of a surrogate pair; remove or complete it");

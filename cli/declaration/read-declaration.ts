@@ -11,7 +11,7 @@ import { type Declaration, loadDeclarations, type SetRequest, setLimits } from "
 import { loadMistakeFinder } from "../../policy/index.ts";
 import { importModule } from "../../render/index.ts";
 import { fileOrInput } from "../standard-input.ts";
-import { checkContent, isFreeText } from "./check-content.ts";
+import { checkContent, isBulk, isFreeText } from "./check-content.ts";
 
 type Place = readonly (string | number)[];
 
@@ -41,9 +41,9 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
   const tooLarge = (place: Place, ownBytes: number) => {
     const { setBytesMax, setEntriesBytesMax } = setLimits;
     const isKey = place[0] === "keys";
-    const most = isKey
+    const most = isBulk(place)
       ? `${kibibytes(setBytesMax)} that a set holds`
-      : `${kibibytes(setEntriesBytesMax)} that a set holds apart from keys`;
+      : `${kibibytes(setEntriesBytesMax)} that a set holds apart from keys and ipBlock entries`;
     const why =
       isKey && ownBytes > setEntriesBytesMax
         ? `this key alone has more than the ${kibibytes(setEntriesBytesMax)} that an entry may take; ${keyAdvice}`

@@ -4,7 +4,7 @@ export const setLimits = {
   setsMax: 64,
   /** One set as it is stored: its entries and files as JSON, and per entry about 60 bytes and its name again. */
   setBytesMax: 8 * 1024 * 1024,
-  /** Each key of a set, and all its other entries together. Until `heddle upgrade finish`, also the whole set. */
+  /** Each key of a set, and all its other entries together, without the `ipBlock` entries of policies. Until `heddle upgrade finish`, also the whole set. */
   setEntriesBytesMax: 512 * 1024,
   /** Request of a plan or an apply, with the files in base64. */
   setRequestBytesMax: 12 * 1024 * 1024,

@@ -226,3 +226,30 @@ test("a set above the size of an ordinary request is applied through an agent, a
   expect(await value("large/k699")).toBe(text);
   expect(heddle("set", "rm", "large", "--yes").stdout).toContain("set large: 700 removed");
 });
+
+test("a set has a policy with 20,000 ranges", () => {
+  const fileOf = (first: number) => {
+    const blocks = Array.from(
+      { length: 20_000 },
+      (_, at) =>
+        `\n            - ipBlock:\n                cidr: "2a00:1450:4001:${(first + at).toString(16)}::/64"`,
+    );
+    const text = `set: partners
+networks: [{ name: partners, pools: [10.77.0.0/16] }]
+policies:
+  - apiVersion: networking.k8s.io/v1
+    kind: NetworkPolicy
+    metadata: { name: ranges, namespace: partners }
+    spec:
+      podSelector: {}
+      ingress:
+        - from:${blocks.join("")}
+`;
+    return save("partners.yaml", text);
+  };
+  expect(heddle("apply", fileOf(1)).stdout).toContain("set partners: 2 created");
+  const changed = fileOf(2);
+  expect(heddle("apply", changed).stdout).toContain("set partners: 1 changed");
+  expect(heddle("plan", changed).stdout).toContain("set partners: nothing to do, 2 unchanged");
+  expect(heddle("set", "rm", "partners", "--yes").stdout).toContain("set partners: 2 removed");
+});

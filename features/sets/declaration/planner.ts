@@ -14,7 +14,7 @@ import { isDeepStrictEqual } from "node:util";
 import { hiddenName } from "../../../api/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { checkBounded } from "../../../base/files/index.ts";
-import { plainPolicy } from "../../../policy/index.ts";
+import { type KubernetesPolicy, plainPolicy, rangeBytesOf } from "../../../policy/index.ts";
 import type { Rights, Topic } from "../../../registry/index.ts";
 import { setLimits } from "../limits.ts";
 import type { ImportedSet, PlanStep, SetPlan, SetRequest } from "../shapes.ts";
@@ -98,7 +98,8 @@ export class Planner {
             throw invalid(`declare ${kind.title} ${member.name}: it is declared twice; remove or rename one`);
           names.add(member.name);
           places.set(member, at);
-          sized.push({ title: `${kind.title} ${member.name}`, bytes: bytesOf(member), at });
+          const rangeBytes = section === "policies" ? rangeBytesOf(member.spec as KubernetesPolicy) : 0;
+          sized.push({ title: `${kind.title} ${member.name}`, bytes: bytesOf(member), rangeBytes, at });
         } catch (error) {
           throw isFabricError(error) ? placed(error, at) : error;
         }

@@ -17,6 +17,8 @@ export interface SizedMember {
   /** For example `key shop/logo`. */
   readonly title: string;
   readonly bytes: number;
+  /** The part of `bytes` that the `ipBlock` entries of a policy take. Like keys, they cost a plan little. */
+  readonly rangeBytes: number;
   readonly at: readonly (string | number)[];
 }
 
@@ -57,7 +59,10 @@ export function assertEntryCounts(
 /** @throws SET_LIMIT, with the place of the first entry that does not fit */
 export function assertSetSize(set: string, members: readonly SizedMember[], isUpgraded: boolean): void {
   const { setBytesMax, setEntriesBytesMax } = setLimits;
-  const large = members.find(({ bytes }) => bytes + 2 > setEntriesBytesMax);
+  const withoutRanges = members.map((each) =>
+    each.rangeBytes ? { ...each, bytes: each.bytes - each.rangeBytes } : each,
+  );
+  const large = withoutRanges.find(({ bytes }) => bytes + 2 > setEntriesBytesMax);
   if (large) {
     const { title, bytes, at } = large;
     throw new FabricError(
@@ -66,8 +71,8 @@ export function assertSetSize(set: string, members: readonly SizedMember[], isUp
       { details: { at } },
     );
   }
-  const others = members.filter(({ at }) => at[0] !== "keys");
-  assertFitting(set, others, setEntriesBytesMax, " apart from keys");
+  const others = withoutRanges.filter(({ at }) => at[0] !== "keys");
+  assertFitting(set, others, setEntriesBytesMax, " apart from keys and ipBlock entries");
   assertFitting(set, members, setBytesMax, "");
   if (!isUpgraded) assertFitting(set, members, setEntriesBytesMax, " until `heddle upgrade finish`");
 }

@@ -4,7 +4,8 @@ import { describe, expect, test, vi } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { levelPart } from "../../daemon/server/index.ts";
 import { allRights } from "../../registry/index.ts";
-import { declaredFabric, request, shop } from "../../test/fixtures/declared-fabric.ts";
+import { levelKey, levels } from "../../store/index.ts";
+import { declaredFabric, policy, request, shop } from "../../test/fixtures/declared-fabric.ts";
 import { Planner } from "./declaration/planner.ts";
 
 const keysOf = (count: number, value = "v") =>
@@ -12,6 +13,17 @@ const keysOf = (count: number, value = "v") =>
 const large = { set: "app", keys: keysOf(6000) };
 /** Needs parts with few keys, so that a test can interrupt each write. */
 const heavy = (value: string) => ({ set: "app", keys: keysOf(8, value.repeat(50_000)) });
+
+const withRanges = (count: number, from = 0) => {
+  const blocks = Array.from({ length: count }, (_, at) => ({
+    ipBlock: { cidr: `2a00:1450:4001:${(from + at).toString(16)}::/64` },
+  }));
+  return {
+    set: "app",
+    networks: shop.networks,
+    policies: [policy("partners", { ingress: [{ from: blocks }] })],
+  };
+};
 
 async function start() {
   const fabric = await declaredFabric();
@@ -96,6 +108,22 @@ describe("apply()", () => {
     }
   });
 
+  test("stores a policy with 20,000 ranges, which the servers then restore", async () => {
+    const fabric = await start();
+    await fabric.apply(withRanges(20_000));
+    const file = withRanges(20_000, 1);
+    await fabric.apply(file);
+    await fabric.policies.removePolicy("shop", "partners");
+    await fabric.restorer.check();
+    expect(await fabric.plan(file)).toMatchObject({ steps: [], unchanged: 2 });
+  });
+
+  test("limits the rest of its policies", async () => {
+    const ports = Array.from({ length: 1500 }, (_, at) => ({ port: at + 1 }));
+    const policies = Array.from({ length: 50 }, (_, at) => policy(`p${at}`, { ingress: [{ ports }] }));
+    await expect((await start()).plan({ set: "app", policies })).rejects.toThrow("512 KiB apart from keys");
+  });
+
   test("takes members from a large set with adopt", async () => {
     const fabric = await start();
     await fabric.apply(heavy("a"));
@@ -144,6 +172,29 @@ test("a snapshot brings a large set back", async () => {
   await fabric.writer.kvDelete("app/settings/key-3");
   await fabric.restorer.check();
   expect(await fabric.sets.plan(request(heavy("a")), allRights)).toMatchObject({ steps: [], unchanged: 8 });
+});
+
+test.each([
+  ['set "app"', heavy("a")],
+  ["policy shop/partners", withRanges(2000)],
+])("a snapshot with the large %s is refused until the upgrade is finished", async (entry, file) => {
+  const fabric = await start();
+  const setLevel = (level: number) =>
+    fabric.store.txn({ success: [{ op: "put", key: levelKey, value: Buffer.from(String(level)) }] });
+  const call = { target: "/v1/snapshot", headers: {}, body: new Uint8Array(0) };
+  const save = async () =>
+    buffer((await fabric.handle({ ...call, method: "GET" })).body as AsyncIterable<Uint8Array>);
+  const restore = (body: Uint8Array) => fabric.handle({ ...call, method: "PUT", body });
+  const empty = await save();
+  await fabric.apply(file);
+  const snapshot = await save();
+  await setLevel(levels.previous);
+  expect((await restore(empty)).status).toBe(200);
+  const { status, body } = await restore(snapshot);
+  expect([status, await fabric.records()]).toEqual([409, []]);
+  expect(String(body)).toContain(`${entry} is too large for the previous release`);
+  await setLevel(levels.own);
+  expect((await restore(snapshot)).status).toBe(200);
 });
 
 test("a set that lacks a part is reported, and an apply repairs it", async () => {

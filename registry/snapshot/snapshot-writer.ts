@@ -6,9 +6,12 @@
  * contains an external node with the same name.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { isLargePolicy, plainPolicy } from "../../policy/index.ts";
 import type { Store } from "../../store/index.ts";
 import { decodeNode, decodeQuery } from "../codec.ts";
+import { setOfKey } from "../declared-sets.ts";
 import { parseKey } from "../keys.ts";
+import { decodeNetworkPolicy } from "../policy/network-policy-codec.ts";
 import type { RegistryReads } from "../reads.ts";
 import { isReplaced, isSnapshotRecord, nameOf, nodeOf, type SnapshotRecord } from "./snapshot-records.ts";
 
@@ -21,7 +24,7 @@ export class SnapshotWriter {
     this.#registry = registry;
   }
 
-  /** Returns the revision. @throws REGISTRY_SNAPSHOT_INVALID, STORE_LIMIT, STORE_UNAVAILABLE, STORE_AMBIGUOUS */
+  /** Returns the revision. @throws REGISTRY_SNAPSHOT_INVALID, REGISTRY_SNAPSHOT_BLOCKED, STORE_LIMIT, STORE_UNAVAILABLE, STORE_AMBIGUOUS */
   async restore(records: readonly SnapshotRecord[]): Promise<number> {
     const strange = records.find((record) => !isSnapshotRecord(record));
     if (strange) {
@@ -32,6 +35,14 @@ export class SnapshotWriter {
       );
     }
     await this.#registry.barrier();
+    const later = this.#registry.acl.isRaised
+      ? undefined
+      : records.values().map(beyondPreviousRelease).find(Boolean);
+    if (later)
+      throw new FabricError(
+        "REGISTRY_SNAPSHOT_BLOCKED",
+        `restore snapshot: ${later} is too large for the previous release; run \`heddle upgrade finish\` first. Nothing was changed`,
+      );
     const isFabricNode = (node: string) => this.#registry.node(node)?.fabric !== undefined;
     const items = records.filter(({ key }) => {
       const node = nodeOf(parseKey(key));
@@ -45,6 +56,17 @@ export class SnapshotWriter {
       },
     });
   }
+}
+
+/** Returns the entry of a record that a fabric writes only after the end of its upgrade. A snapshot does not state its level. */
+function beyondPreviousRelease({ key, value }: SnapshotRecord): string | undefined {
+  const set = setOfKey(key);
+  if (set?.isPart) return `set ${JSON.stringify(set.name)}`;
+  const stored = parseKey(key)?.kind === "networkPolicy" ? decodeNetworkPolicy(value) : undefined;
+  const policy = stored && plainPolicy(stored);
+  return policy && isLargePolicy(policy)
+    ? `policy ${policy.metadata.namespace}/${policy.metadata.name}`
+    : undefined;
 }
 
 /** Adds the records that reserve names. */

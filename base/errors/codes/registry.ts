@@ -96,7 +96,8 @@ export const registryCodes = {
   REGISTRY_SESSION_NOT_FOUND: { http: 404 },
   /**
    * A key or policy that was named for a restore is locked by a session or declared by a set, or the network of the
-   * policy does not exist. Or a snapshot would put a service at an address of another tenant. Nothing was changed.
+   * policy does not exist. Or a snapshot would put a service at an address of another tenant, or has a set or a policy
+   * that is too large until `heddle upgrade finish`. Nothing was changed.
    * Fix: Remove the cause that the message names, then repeat the restore.
    */
   REGISTRY_SNAPSHOT_BLOCKED: { http: 409 },

@@ -5,9 +5,13 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { onDefect } from "../base/defects/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import { tenantsPrefix } from "../base/tenancy/index.ts";
 import { ipamKeys } from "../ipam/index.ts";
+import { registryLimits } from "../registry/index.ts";
+import { putRecord } from "../store/index.ts";
 import { check, service, type TestAgent, TestFabric, type TestServer } from "../test/control/fabric.ts";
 import { controlBlockSource, type ServiceViewItem, storeViewCache } from "./index.ts";
+import { controlServerLimits } from "./limits.ts";
 
 let fabric: TestFabric;
 beforeEach(() => {
@@ -338,6 +342,17 @@ describe("views", () => {
     await expect(agent.client.subscribe("service/b").whenReady()).rejects.toMatchObject({
       code: "CONTROL_LIMIT",
     });
+  });
+
+  test("have further room for the selectors of each tenant, at the agent and at the server", async () => {
+    expect(controlServerLimits.viewsPerTenant).toBe(3 * registryLimits.tenantSelectorsMax);
+    const server = await fabric.server({ limits: { viewsPerAgentMax: 1, viewsOpenMax: 1, viewsPerTenant: 2 } });
+    const { client } = await joined(server, { limits: { viewsMax: 1 } });
+    const success = ["a", "b"].map((name) => putRecord(tenantsPrefix + name, {}));
+    await server.registry.applied((await fabric.store.txn({ success })).revision);
+    client.reserveViews(success.length);
+    for (let n = 0; n < 5; n++) await client.subscribe(`service/s${n}`).whenReady();
+    await expect(client.subscribe("service/s5").whenReady()).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
   });
 
   test("of many parts arrive complete", async () => {

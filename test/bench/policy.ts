@@ -19,6 +19,7 @@ import {
 } from "../../policy/index.ts";
 import { writtenPolicy } from "../fakes/random-policies.ts";
 import { run } from "../lab/command.ts";
+import { measurePolicyGrowth } from "./policy-growth.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
 const wholeBudgetMs = 300;
@@ -76,7 +77,7 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
   const further = [...(await growthRows(kernel)), ...(await rangeRows(kernel))];
   kernel.close();
   run(["ip", "netns", "delete", netns]);
-  const rows = [...steps.flatMap((step) => rowsOf(step, ours, byHand)), ...further];
+  const rows = [...steps.flatMap((step) => rowsOf(step, ours, byHand)), ...further, ...(await measurePolicyGrowth())];
   return { bench: "policy", machine: machine(), rows };
 }
 

@@ -346,7 +346,9 @@ describe("views", () => {
 
   test("have further room for the selectors of each tenant, at the agent and at the server", async () => {
     expect(controlServerLimits.viewsPerTenant).toBe(3 * registryLimits.tenantSelectorsMax);
-    const server = await fabric.server({ limits: { viewsPerAgentMax: 1, viewsOpenMax: 1, viewsPerTenant: 2 } });
+    const server = await fabric.server({
+      limits: { viewsPerAgentMax: 1, viewsOpenMax: 1, viewsPerTenant: 2 },
+    });
     const { client } = await joined(server, { limits: { viewsMax: 1 } });
     const success = ["a", "b"].map((name) => putRecord(tenantsPrefix + name, {}));
     await server.registry.applied((await fabric.store.txn({ success })).revision);

@@ -16,7 +16,8 @@ export async function measurePolicyGrowth(): Promise<readonly BenchRow[]> {
   cleanup.defer(() => cluster.dispose());
   const host = cluster.host("h1");
   const pids = [cluster.fabric.server.pid, cluster.fabric.agent(host).pid];
-  const post = (...body: readonly object[]) => host.run(apiCommand(host, "policies", { prefer: "server", body }));
+  const post = (...body: readonly object[]) =>
+    host.run(apiCommand(host, "policies", { prefer: "server", body }));
   /** Returns the time of each round, for the server and for the agent. */
   const costs = async <T>(inputs: readonly T[], change: (input: T) => unknown) => {
     const rounds: number[][] = [];
@@ -29,12 +30,16 @@ export async function measurePolicyGrowth(): Promise<readonly BenchRow[]> {
     return pids.map((_, i) => rounds.map((each) => each[i] ?? Number.NaN));
   };
   const among = async (count: number) => {
-    for (let first = 0; first < count; first += 50) post(...Array.from({ length: 50 }, (_, i) => policy(first + i, 80)));
+    for (let first = 0; first < count; first += 50)
+      post(...Array.from({ length: 50 }, (_, i) => policy(first + i, 80)));
     await cluster.settled();
     await Promise.all(pids.map(idle));
     const edits = Array.from({ length: repeats }, (_, i) => policy(1, 81 + i));
     const edit = await costs(edits, post);
-    const started = Array.from({ length: repeats }, () => ({ ...cluster.container(host).attachment, args: "app=a1" }));
+    const started = Array.from({ length: repeats }, () => ({
+      ...cluster.container(host).attachment,
+      args: "app=a1",
+    }));
     const start = await costs(started, (each) => cluster.cni(host).add(each));
     for (const each of started) await cluster.cni(host).del(each);
     return { edit, start };

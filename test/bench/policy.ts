@@ -77,7 +77,11 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
   const further = [...(await growthRows(kernel)), ...(await rangeRows(kernel))];
   kernel.close();
   run(["ip", "netns", "delete", netns]);
-  const rows = [...steps.flatMap((step) => rowsOf(step, ours, byHand)), ...further, ...(await measurePolicyGrowth())];
+  const rows = [
+    ...steps.flatMap((step) => rowsOf(step, ours, byHand)),
+    ...further,
+    ...(await measurePolicyGrowth()),
+  ];
   return { bench: "policy", machine: machine(), rows };
 }
 

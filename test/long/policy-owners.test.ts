@@ -18,11 +18,16 @@ beforeAll(async () => {
     agent: () => ["--no-docker"],
   });
   h1 = cluster.host("h1");
-  askApi(h1, "tenants", { prefer: "server", body: { name: "team", network: { pools: [{ cidr: "10.91.0.0/16" }] } } });
+  askApi(h1, "tenants", {
+    prefer: "server",
+    body: { name: "team", network: { pools: [{ cidr: "10.91.0.0/16" }] } },
+  });
   const folders = ["--bin-dir", h1.binDir, "--conf-dir", `${h1.confDir}/team`];
   await cluster.settled();
   cluster.fabric.ask(h1, "cni", "install", "--network", "team", ...folders);
-  await new CniRuntime({ binDirs: [h1.binDir], conf: `${h1.confDir}/team`, enter: h1.enter }).add(cluster.container(h1).attachment);
+  await new CniRuntime({ binDirs: [h1.binDir], conf: `${h1.confDir}/team`, enter: h1.enter }).add(
+    cluster.container(h1).attachment,
+  );
   await cluster.attach(h1);
 }, 180_000);
 beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.logs().slice(-8000))));
@@ -47,7 +52,9 @@ test("a tenant's selector that waits for a node delays neither the operator's po
   silent.kill("SIGSTOP");
   try {
     posts.push(post(policy("team", { from: [{ podSelector: { matchLabels: { app: "web" } } }] })));
-    await waitFor("the selector", () => cluster.fabric.component(h1, "policies")?.summary.includes("rules wait"));
+    await waitFor("the selector", () =>
+      cluster.fabric.component(h1, "policies")?.summary.includes("rules wait"),
+    );
     posts.push(post(policy("demo", { ports: [{ port: 80 }] })));
     await waitFor("the operator's policy", () => verdicts().includes("10.90."));
     const { ipv4 } = await cluster.attach(h1);
@@ -62,7 +69,9 @@ test("a tenant's selector that waits for a node delays neither the operator's po
 });
 
 test("a large change of both owners gives all their containers the new rules at once", async () => {
-  const from = Array.from({ length: 3500 }, (_, i) => ({ ipBlock: { cidr: `20.${i >> 7}.${(i & 127) * 2}.0/24` } }));
+  const from = Array.from({ length: 3500 }, (_, i) => ({
+    ipBlock: { cidr: `20.${i >> 7}.${(i & 127) * 2}.0/24` },
+  }));
   const ports = Array.from({ length: 1000 }, (_, i) => ({ port: 1000 + 2 * i }));
   const monitor = h1.start(["stdbuf", "-oL", "nft", "monitor"]);
   await waitFor("the monitor", () => {
@@ -72,7 +81,11 @@ test("a large change of both owners gives all their containers the new rules at 
   await post(policy("team", { from, ports }), policy("demo", { ports: [{ port: 81 }] }));
   await allApplied(h1);
   const switches = () =>
-    monitor.stdout.split("# new generation").filter((text) => text.includes("add element inet heddle_policy ingress4"));
+    monitor.stdout
+      .split("# new generation")
+      .filter((text) => text.includes("add element inet heddle_policy ingress4"));
   await waitFor("the switch", () => /ingress4 \{ 10\.91\..*# new generation/s.test(monitor.stdout));
-  expect(switches().map((text) => text.match(/add element \S+ \S+ ingress4 \{ 10\.9\d/g)?.length)).toEqual([3]);
+  expect(switches().map((text) => text.match(/add element \S+ \S+ ingress4 \{ 10\.9\d/g)?.length)).toEqual([
+    3,
+  ]);
 });

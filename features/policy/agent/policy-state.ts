@@ -30,18 +30,16 @@ export function changeBetween(before: PolicyState, after: PolicyState): JointCha
   const changed =
     former === current ? new Set<NetworkPolicy>() : new Set(former).symmetricDifference(new Set(current));
   const relabelled = relabelledNetworks(before.networks, after.networks);
-  for (const [was, is] of relabelled)
-    for (const policy of current) {
-      const peers = [...(policy.ingress ?? []), ...(policy.egress ?? [])].flatMap((rule) => rule.peers);
-      const { network: scope } = policy;
-      if (
-        peers.some(
-          (peer) =>
-            peer.kind === "endpoints" && selectsNetwork(scope, peer, was) !== selectsNetwork(scope, peer, is),
-        )
-      )
-        changed.add(policy);
-    }
+  for (const policy of relabelled.length > 0 ? current : []) {
+    const { network: scope, ingress = [], egress = [] } = policy;
+    const peers = [...ingress, ...egress].flatMap((rule) =>
+      rule.peers.filter((peer) => peer.kind === "endpoints"),
+    );
+    const isAffected = peers.some((peer) =>
+      relabelled.some(([was, is]) => selectsNetwork(scope, peer, was) !== selectsNetwork(scope, peer, is)),
+    );
+    if (isAffected) changed.add(policy);
+  }
   const policies = [...changed];
   const scopes = [...policies.map(({ network }) => network), ...relabelled.map(([{ name }]) => name)];
   const owners = new Set(scopes.map((scope) => ownerOf(after, scope) ?? ownerOf(before, scope)));

@@ -80,11 +80,11 @@ export class PolicyRollout {
   }
 
   receive(received: PolicyState): void {
-    if (!this.#states) return this.enforce(received);
+    const before = this.#states ?? { received, enforced: received };
     const { policies } = this;
-    const { owners } = changeBetween(this.#states.received, received);
+    const { owners } = changeBetween(before.received, received);
     if (owners.size > 0) this.#await(owners);
-    this.#states = { received, enforced: heldBack(received, this.#states.enforced, this.#heldOwners()) };
+    this.#states = { received, enforced: heldBack(received, before.enforced, this.#heldOwners()) };
     const needing = this.isWaiting ? selectingPolicies(received) : [];
     const byOwner = Map.groupBy(needing, ({ network }) => ownerOf(received, network));
     for (const waiting of this.#waiting)

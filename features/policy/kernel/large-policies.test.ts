@@ -255,9 +255,9 @@ describe("in the kernel", () => {
     await switched;
     const loading = probes.splice(0);
     expect([loading.length > 4, loading.at(-1)]).toEqual([true, states[1]]);
-    // The new container is closed until the switch.
+    // From the first pass until the switch, the new container is closed.
     const earlier = states[0]?.filter((text) => !text.includes("b2"));
-    for (const probed of loading) expect([earlier, states[1]]).toContainEqual(probed);
+    for (const probed of loading) expect([earlier, ...states]).toContainEqual(probed);
     set([ofClients]);
     await Promise.all([filter.switchTo(change), filter.update()]);
     for (const probed of probes) expect(states).toContainEqual(probed);

@@ -235,7 +235,7 @@ test("a set has a policy with 20,000 ranges", () => {
         `\n            - ipBlock:\n                cidr: "2a00:1450:4001:${(first + at).toString(16)}::/64"`,
     );
     const text = `set: partners
-networks: [{ name: partners, pools: [10.77.0.0/16] }]
+networks: [{ name: partners, pools: [10.44.0.0/16] }]
 policies:
   - apiVersion: networking.k8s.io/v1
     kind: NetworkPolicy
@@ -247,7 +247,8 @@ policies:
 `;
     return save("partners.yaml", text);
   };
-  expect(heddle("apply", fileOf(1)).stdout).toContain("set partners: 2 created");
+  const { stdout, stderr } = heddle("apply", fileOf(1));
+  expect(stdout, stderr).toContain("set partners: 2 created");
   const changed = fileOf(2);
   expect(heddle("apply", changed).stdout).toContain("set partners: 1 changed");
   expect(heddle("plan", changed).stdout).toContain("set partners: nothing to do, 2 unchanged");

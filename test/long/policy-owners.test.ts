@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vit
 import { allApplied } from "../lab/barrier.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
+import { GuardedFabric } from "../lab/guarded-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { apiCommand, askApi } from "../lab/local-api.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
@@ -11,12 +12,8 @@ let cluster: TestCluster;
 let h1: Host;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({
-    hosts: { h1: 1, h2: 1 },
-    pools: ["10.90.0.0/16"],
-    server: ["--acl", "deny"],
-    agent: () => ["--no-docker"],
-  });
+  const spec = { hosts: { h1: 1, h2: 1 }, pools: ["10.90.0.0/16"], agent: () => ["--no-docker"] };
+  cluster = await TestCluster.openWith(spec, (first) => new GuardedFabric(first));
   h1 = cluster.host("h1");
   askApi(h1, "tenants", {
     prefer: "server",

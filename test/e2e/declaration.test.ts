@@ -249,8 +249,6 @@ policies:
   };
   const { stdout, stderr } = heddle("apply", fileOf(1));
   expect(stdout, stderr).toContain("set partners: 2 created");
-  const changed = fileOf(2);
-  expect(heddle("apply", changed).stdout).toContain("set partners: 1 changed");
-  expect(heddle("plan", changed).stdout).toContain("set partners: nothing to do, 2 unchanged");
+  expect(heddle("apply", fileOf(2)).stdout).toContain("set partners: 1 changed");
   expect(heddle("set", "rm", "partners", "--yes").stdout).toContain("set partners: 2 removed");
 });

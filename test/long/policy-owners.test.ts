@@ -1,4 +1,5 @@
 /** Changes of the policies of the operator and of a tenant, who each have a container on h1. */
+import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import { allApplied } from "../lab/barrier.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
@@ -35,8 +36,8 @@ function policy(namespace: string, rule: object) {
   return { ...head, metadata: { name: "all", namespace }, spec: { podSelector: {}, ingress: [rule] } };
 }
 
-async function post(...policies: readonly object[]): Promise<void> {
-  const command = apiCommand(h1, "policies", { prefer: "server", body: policies });
+async function post(one: object): Promise<void> {
+  const command = apiCommand(h1, "policies", { prefer: "server", body: [one] });
   expect(await h1.runAsync(command)).toMatchObject({ status: 0 });
 }
 
@@ -75,7 +76,10 @@ test("a large change of both owners gives all their containers the new rules at 
     h1.run(["nft", "add table ip marker; delete table ip marker"]);
     return monitor.stdout.includes("marker");
   });
-  await post(policy("team", { from, ports }), policy("demo", { ports: [{ port: 81 }] }));
+  const file = `${h1.dataDir}/policies.json`;
+  const items = [policy("team", { from, ports }), policy("demo", { ports: [{ port: 81 }] })];
+  writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  cluster.fabric.ask(h1, "policy", "apply", file);
   await allApplied(h1);
   const switches = () =>
     monitor.stdout

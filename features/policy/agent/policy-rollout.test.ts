@@ -132,7 +132,9 @@ describe("among the operator and two tenants", () => {
     writtenPolicy(network, app, {
       ingress: [{ from: [{ ...peer, podSelector: { matchLabels: { app } } }] }],
     });
-  const [op, t1, t2] = [admitting("op"), admitting("t1"), admitting("t2")];
+  const op = admitting("op");
+  const t1 = admitting("t1");
+  const t2 = admitting("t2");
 
   function start(...policies: readonly NetworkPolicy[]) {
     const opened = open({ networks: networksWith("dev"), endpoints, policies: listed(...policies) });

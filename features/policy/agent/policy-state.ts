@@ -26,7 +26,8 @@ export function ownerOf({ networks }: Pick<PolicyState, "networks">, scope: stri
 
 /** Has no owners if the states differ only in the endpoints and networks that exist. */
 export function changeBetween(before: PolicyState, after: PolicyState): JointChange {
-  const [former, current] = [before.policies.all, after.policies.all];
+  const former = before.policies.all;
+  const current = after.policies.all;
   const changed =
     former === current ? new Set<NetworkPolicy>() : new Set(former).symmetricDifference(new Set(current));
   const relabelled = relabelledNetworks(before.networks, after.networks);

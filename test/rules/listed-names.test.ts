@@ -101,8 +101,8 @@ const lists: readonly List[] = [
   },
   {
     what: "Docker labels of services",
-    page: "reference/docker.md",
-    heading: "Service",
+    page: "guides/docker.md",
+    heading: "Services",
     // The label `heddle.service` sets the field `name`, and `heddle.meta.KEY` is no fixed field.
     inSource: () => [...source.dockerFields("plainFields"), "meta"],
     namesMin: 6,
@@ -110,7 +110,7 @@ const lists: readonly List[] = [
   },
   {
     what: "Docker labels of checks",
-    page: "reference/docker.md",
+    page: "guides/docker.md",
     heading: "Checks",
     inSource: () => source.dockerFields("checkFields"),
     namesMin: 12,

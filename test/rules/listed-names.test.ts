@@ -51,7 +51,8 @@ const lists: readonly List[] = [
   },
   {
     what: "nftables tables",
-    page: "operations/kernel-state.md",
+    page: "reference/kernel.md",
+    heading: "nftables tables",
     inSource: source.nftTables,
     namesMin: 5,
     normalize: (name) => name.replace(/^(?:inet|bridge) /, ""),

@@ -88,13 +88,15 @@ const lists: readonly List[] = [
   },
   {
     what: "environment variables",
-    page: "reference/environment.md",
+    page: "guides/configuration.md",
+    heading: "Environment variables",
     inSource: source.environmentVariables,
     namesMin: 30,
   },
   {
     what: "keys of metadata",
-    page: "reference/metadata.md",
+    page: "guides/services.md",
+    heading: "Metadata, labels and annotations",
     inSource: source.metadataKeys,
     namesMin: 40,
     normalize: (name) => name.replace(/KEY$/, ""),

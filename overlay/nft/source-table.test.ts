@@ -11,8 +11,8 @@ import { nearby } from "./source-shortcuts.ts";
 import { type IngressPath, sourceTable } from "./source-table.ts";
 import { tunnelLinks } from "./syntax.ts";
 
-test("SECURITY.md prints the source table", () => {
-  const page = readFileSync(new URL("../../SECURITY.md", import.meta.url), "utf8");
+test("the security model prints the source table", () => {
+  const page = readFileSync(new URL("../../docs/concepts/security.md", import.meta.url), "utf8");
   const printed = /^\| row +\| way.*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
   const rows = sourceTable.map(
     ({ name, paths, from, to, verdict }) =>

@@ -1,6 +1,6 @@
 /**
  * Closed stays closed: a neighbour scans two machines with the same firewall and containers, one with plain Docker and one
- * with Heddle. Whatever it reaches only on the second must be a row of the table in SECURITY.md.
+ * with Heddle. Whatever it reaches only on the second must be a row of the table in docs/concepts/security.md.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ export interface Setting {
   readonly isGateway?: boolean;
   /** Targets that plain Docker leaves open. Heddle must too, once the doctor's fixes are applied. */
   readonly open: readonly string[];
-  /** The permitted differences, by their rows in SECURITY.md. Each pattern matches `STAGE: TARGET`, and must occur. */
+  /** The permitted differences, by their rows in that table. Each pattern matches `STAGE: TARGET`, and must occur. */
   readonly differences: Readonly<Record<string, RegExp>>;
 }
 
@@ -106,9 +106,9 @@ export async function compareWithDocker(setting: Setting): Promise<void> {
   );
 
   expect(found.filter((line) => isUnlisted(line) || line.startsWith("purge"))).toEqual([]);
-  const page = readFileSync(join(projectRoot, "SECURITY.md"), "utf8");
+  const page = readFileSync(join(projectRoot, "docs/concepts/security.md"), "utf8");
   for (const [row, pattern] of Object.entries(setting.differences)) {
     expect(found).toContainEqual(expect.stringMatching(pattern));
-    expect(page.includes(`\n| ${row} |`), `SECURITY.md has the row "${row}"`).toBe(true);
+    expect(page.includes(`\n| ${row} |`), `the security model has the row "${row}"`).toBe(true);
   }
 }

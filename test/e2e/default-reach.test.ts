@@ -1,4 +1,4 @@
-/** Compares the table of who reaches what (docs/reference/reach.md) with real connections in both families, on the fast path. */
+/** Compares the table of who reaches what (docs/concepts/security.md) with real connections in both families, on the fast path. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { tenantOfNetwork } from "../../base/tenancy/index.ts";
 import { connects } from "../chaos/status/probes.ts";

@@ -3,5 +3,5 @@ import { test } from "vitest";
 import { Reader } from "../manual/reader.ts";
 
 test("three machines share the operator's etcd, and a fourth replaces one", { timeout: 900_000 }, () =>
-  new Reader().follow(["guides/own-etcd.md", "operations/own-etcd.md"]),
+  new Reader().follow("guides/own-etcd.md"),
 );

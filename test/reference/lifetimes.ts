@@ -1,6 +1,9 @@
 /**
- * Everything that expires, wraps or accumulates, for docs/reference/lifetimes.md. The figures come from the product's
- * constants. Each row names the test that reaches its end, and test/rules/lifetimes.test.ts checks that this exists.
+ * Everything that expires, wraps or accumulates. The figures come from the product's constants. Each row names the test
+ * that reaches its end, and test/rules/lifetimes.test.ts checks that this exists.
+ *
+ * The mark † stands for a deletion by age, which needs two clocks to agree: the wall clock must be past the record's end,
+ * and the servers must have run for its whole lifetime (`store/running-time.ts`). A restore starts that count again.
  */
 
 import { linkLimits } from "../../control/federation/limits.ts";
@@ -21,30 +24,31 @@ import { type Lifetime, mib, number, row, time } from "./lifetime-row.ts";
 
 const warned = `The status warns for the last ${time(status.endWarningMs)}, or the last sixth of a shorter lifetime.`;
 
-const needingAPerson = [
+/** The table of docs/operations/certificates.md#what-expires, which omits the prefixes of records and the mark †. */
+export const needingAPerson = [
   row(
-    "**the fabric's certificate authority**",
+    "the fabric's certificate authority",
     time(authorityLifeMs),
     `Run \`heddle ca rotate\`. The status warns ${time(status.authorityWarningMs)} ahead.`,
     "features/fabric-status/certificates",
     "the authority is a problem for its last 90 days, and a rotation ends that",
   ),
   row(
-    "**a token of ephemeral nodes** (`trust/ephemeral-tokens/`)",
+    "a token of ephemeral nodes (`trust/ephemeral-tokens/`)",
     `\`--ttl\`, at most ${time(trust.ephemeralTtlMaxMs)}; at most ${number(trust.ephemeralUsesMax)} joins`,
-    `No further machine joins, so put a new token into the template. ${warned} It also warns for the last sixth of ${number(status.templateTokenUsesMin)} or more joins. A token of less than ${time(status.templateTokenMinMs)} gets no warning. Deleted †.`,
+    `No more machines join, so put a new token into the template. ${warned} It also warns for the last sixth of ${number(status.templateTokenUsesMin)} or more joins. A token of less than ${time(status.templateTokenMinMs)} gets no warning. Deleted †.`,
     "test/long/clocks-and-ends",
     "the status warns two months before the tokens of a template, an agent and a set end",
   ),
   row(
-    "**the ACL token of an agent, or of a set**",
+    "the ACL token of an agent, or of a set",
     "without end, unless it has `--ttl`",
     `DNS loses its rights, or the servers stop restoring the set. ${warned}`,
     "test/long/clocks-and-ends",
     "the status warns two months before the tokens of a template, an agent and a set end",
   ),
   row(
-    "**your certificates**: `--https-cert`, `--https-client-ca`, `--dns-tls-cert`, `--store-cert`, `--store-ca`",
+    "your certificates: `--https-cert`, `--https-client-ca`, `--dns-tls-cert`, `--store-cert`, `--store-ca`",
     "as issued",
     `Replace the file; those of the store also need a restart. ${warned}`,
     "daemon/process/status/certificate-files-part",
@@ -56,7 +60,7 @@ const ofTrust = [
   row(
     "the certificate of a node or a link",
     time(trust.nodeCertificateMs),
-    "It is [renewed](../operations/certificates.md) before, or as soon as a wrong clock makes it invalid. Connections stay open.",
+    "It is renewed before, or as soon as a wrong clock makes it invalid. Connections stay open.",
     "test/long/ageing",
     "a week passes, and half of all stream ids, without a failed request, stream, lock or packet",
   ),
@@ -300,7 +304,7 @@ const ofData = [
   row(
     "a name that a tenant holds (`tenant-names/`, `tenant-hosts/`)",
     "24 hours of running time after its last instance, or until the tenant is removed",
-    "Until then, [the name does not lead to the operator's service](dns.md#names-of-tenants).",
+    "Until then, the name does not lead to the operator's service.",
     "registry/tenancy/name-holder",
     "a tenant holds a name from its first instance until a day after its last one",
   ),

@@ -23,28 +23,28 @@ interface List {
 const lists: readonly List[] = [
   {
     what: "kinds of problems",
-    page: "reference/status.md",
+    page: "operations/monitoring.md",
     heading: "Problems of the fabric",
     inSource: source.problemKinds,
     namesMin: 10,
   },
   {
     what: "status rows",
-    page: "reference/status.md",
+    page: "operations/monitoring.md",
     heading: "Rows of `heddle status`",
     inSource: source.statusRows,
     namesMin: 45,
   },
   {
     what: "checks of the doctor",
-    page: "reference/status.md",
+    page: "operations/monitoring.md",
     heading: "Checks of `heddle doctor`",
     inSource: source.doctorChecks,
     namesMin: 14,
   },
   {
     what: "hops",
-    page: "reference/status.md",
+    page: "operations/troubleshooting.md",
     heading: "Hops of `heddle trace`",
     inSource: source.traceHops,
     namesMin: 18,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { type Interlude, Reader } from "../manual/reader.ts";
+import { section } from "../manual/section.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 interface CloudConfig {
@@ -11,7 +12,7 @@ interface CloudConfig {
   readonly runcmd: readonly string[];
 }
 
-const path = "guides/autoscaling.md";
+const path = "operations/machines.md";
 const slowly = { timeout: 120_000, interval: 500 };
 
 /** The machine boots while the server is stopped. */
@@ -51,13 +52,20 @@ const keepForGood: Interlude = async (machine) => {
   expect(machine("host1").sh("heddle node ls")).toMatch(/^spot1 +yes +\d/m);
 };
 
-test("the commands of autoscaling.md print what it shows", () => {
+test("the commands of machines.md print what it shows", () => {
   // The page has no command for the new machine, so the reader would not create it.
-  const adapt = (text: string) => `\`\`\`sh\n# on spot1\ntrue\n\`\`\`\n${text}`;
+  const adapt = () =>
+    [
+      "```sh\n# on spot1\ntrue\n```",
+      "```sh\n# on host1\napt-get install -y jq ./heddle_*.deb\nheddle init\n```",
+      ...["Autoscaling groups and spot instances", "Remove a node"].map(
+        (title) => `## ${section(path, title)}`,
+      ),
+    ].join("\n");
   const before = {
     "Join at boot": runCloudInit,
     "When a machine goes": restartAndPowerOff,
-    "Ordinary nodes that are gone": keepForGood,
+    "Remove a node": keepForGood,
   };
   return new Reader().follow([{ path, adapt, before }]);
 }, 900_000);

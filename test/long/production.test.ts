@@ -1,12 +1,14 @@
-/** The production guide and its second day work as they are written, the second under continuous traffic. */
+/** The guide to three servers works as it is written, and so do the operations of the second day, under continuous traffic. */
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { waitFor } from "../lab/command.ts";
 import type { PackagedHost } from "../lab/packaged-hosts.ts";
 import { productionSettings } from "../lab/production-fabric.ts";
+import { firstDay, secondDay } from "../manual/production-course.ts";
 import { type Interlude, type InterruptedPage, Reader } from "../manual/reader.ts";
 import { ShopTraffic } from "../manual/shop-traffic.ts";
 
+const path = "guides/servers.md";
 const reader = new Reader();
 const etcdPid = "grep -lsa -e '--data-dir=/var/lib/heddle/etc[d]' /proc/[0-9]*/cmdline || true";
 
@@ -82,7 +84,7 @@ echo $new`;
 /** The lookups of 10 s, for the step at which the page announces a gap. */
 const lostAnswersMax = 50;
 
-function secondDay(): InterruptedPage {
+function underTraffic(): InterruptedPage {
   let traffic: ShopTraffic;
   let newerEtcd: string;
   const checkAfter = async (what: string, allowed?: Parameters<ShopTraffic["check"]>[0]) => {
@@ -90,7 +92,8 @@ function secondDay(): InterruptedPage {
     process.stdout.write(`Longest time without a write during ${what}: ${seconds.toFixed(1)} s\n`);
   };
   return {
-    path: "guides/second-day.md",
+    path,
+    adapt: () => secondDay,
     before: {
       "Replace a lost server": async (machine) => {
         traffic = new ShopTraffic(machine("s1"), machine("w1"));
@@ -100,8 +103,8 @@ function secondDay(): InterruptedPage {
         await checkAfter("the replacement");
         expect(machine("s2").sh("heddle node leave 2>&1 || true")).toContain("`heddle server leave` first");
       },
-      "Recover a lost quorum": () => checkAfter("the retirement"),
-      "Restore a deleted key": () => checkAfter("the lost quorum", { mayLoseWrites: true }),
+      "Lose the quorum": () => checkAfter("the retirement"),
+      "Restore keys or policies": () => checkAfter("the lost quorum", { mayLoseWrites: true }),
       "Upgrade Heddle": () => checkAfter("the rotations"),
       "Upgrade etcd": async (machine) => {
         await checkAfter("the upgrade of Heddle", { lostAnswersMax });
@@ -125,5 +128,11 @@ const nothingLeft: Interlude = async (machine) => {
 };
 
 test("three empty machines become a fabric that survives its second day", { timeout: 1_500_000 }, () =>
-  reader.follow(["guides/setup.md", likeTheLaboratory, packageAndUnits, secondDay(), nothingLeft]),
+  reader.follow([
+    { path, adapt: () => firstDay },
+    likeTheLaboratory,
+    packageAndUnits,
+    underTraffic(),
+    nothingLeft,
+  ]),
 );

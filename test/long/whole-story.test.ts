@@ -8,7 +8,8 @@ import { waitFor } from "../lab/command.ts";
 import { sites } from "../lab/distant-lab.ts";
 import type { PackagedHost } from "../lab/packaged-hosts.ts";
 import { askConsulPort } from "../manual/consul-service.ts";
-import { database, image, StorySite, section } from "../manual/story-site.ts";
+import { section } from "../manual/section.ts";
+import { database, image, StorySite } from "../manual/story-site.ts";
 import { clientLoop, logFolder, StoryTraffic, startConsulClients } from "../manual/story-traffic.ts";
 
 const tenants = ["physics", "genomics"] as const;
@@ -112,13 +113,13 @@ async function addSecondProvider(): Promise<void> {
   await site.run("host1", `heddle init ${locationOf(machine("host1"), "home")}`);
   for (const name of ["host2", "host3"])
     await site.run(name, `heddle join heddle1-server.… ${locationOf(machine(name), "home")}`);
-  await site.follow(section("guides/autoscaling.md", "Create the token"));
+  await site.follow(section("operations/machines.md", "Create the token"));
 
   const worker = await site.add("spot1", sites.cloud);
   traffic.watch(worker);
   const line = machine("host1").sh("cat /root/template.txt");
   const userData = parse(
-    yamlIn(section("guides/autoscaling.md", "Join at boot", { "TOKEN@HOST:8502": line })),
+    yamlIn(section("operations/machines.md", "Join at boot", { "TOKEN@HOST:8502": line })),
   );
   for (const { path, content } of userData.write_files) worker.write(path, content);
   await prepareLaterHost(worker);
@@ -225,7 +226,7 @@ async function replaceServer(): Promise<void> {
     "# on s3": "# on host1",
     "forget s3": "forget host1",
   };
-  await site.follow(section("guides/second-day.md", "Replace a lost server", names));
+  await site.follow(section("guides/servers.md", "Replace a lost server", names));
   clients = clients.filter((client) => !client.endsWith("host1"));
   // A request to the lost machine takes 5 s, so this allows a failover of some seconds, and Swarm's of up to 30 s.
   await endStep("the loss of a server", (client) => (client.startsWith("web") ? 6 : 4));
@@ -242,7 +243,7 @@ async function replaceServer(): Promise<void> {
 
 async function restoreBackup(): Promise<void> {
   const key = { "shop/color": "physics/app/color" };
-  await site.follow(section("guides/second-day.md", "Restore a deleted key", key), "host4");
+  await site.follow(section("operations/backups.md", "Restore keys or policies", key), "host4");
   await endStep("the restore");
 }
 

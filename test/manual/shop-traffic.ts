@@ -1,5 +1,5 @@
 /**
- * Continuous pings, lookups and writes on the worker of docs/guides/second-day.md. The loops run on the machine and keep
+ * Continuous pings, lookups and writes on the worker of `production-course.ts`. The loops run on the machine and keep
  * their results there, because the commands of a page block the test's process.
  */
 import { expect } from "vitest";

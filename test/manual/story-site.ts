@@ -3,14 +3,13 @@
  *
  *     db (PostgreSQL) ── eth1: 10.0.5.0/24 ── host1, host2, host3 ── 198.51.100.0/24 ── Internet ── NAT ── a cloud
  */
-import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
+import { copyFileSync, mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { run } from "../lab/command.ts";
 import { DistantLab, sites } from "../lab/distant-lab.ts";
 import type { Host } from "../lab/host.ts";
 import type { PackagedHost } from "../lab/packaged-hosts.ts";
 import { copyPsql, startPostgres } from "../lab/postgres.ts";
-import { projectRoot } from "../rules/source-files.ts";
 import { startConsulService } from "./consul-service.ts";
 import { ManualMachines, startDocker } from "./machines.ts";
 import { stepsOf } from "./page.ts";
@@ -107,19 +106,4 @@ export class StorySite {
     for (const step of steps) output += await this.machines.perform(step);
     return output;
   }
-}
-
-/** Returns the text of a section, with its subsections. Each replacement puts a name of the site in place of the page's. */
-export function section(
-  path: string,
-  title: string,
-  replacements: Readonly<Record<string, string>> = {},
-): string {
-  const page = readFileSync(join(projectRoot, "docs", path), "utf8");
-  const text = page.split(/^## /m).find((each) => each.startsWith(`${title}\n`));
-  if (text === undefined) throw new Error(`${path} has no section ${title}`);
-  return Object.entries(replacements).reduce((result, [written, own]) => {
-    if (!result.includes(written)) throw new Error(`the section ${title} of ${path} lacks ${written}`);
-    return result.replaceAll(written, () => own);
-  }, text);
 }

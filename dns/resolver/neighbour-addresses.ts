@@ -3,7 +3,7 @@
  * `s3.example.org`. The rules are those of Docker's resolver (moby, libnetwork/sandbox.go, ResolveName), which applies them
  * to the containers of its own host. It does not know `tasks.db`, which therefore gives those of all hosts, as in Swarm.
  *
- * A form of name that Docker lacks gives way to an outside name (docs/reference/dns.md#names-that-a-container-gets).
+ * A form of name that Docker lacks gives way to an outside name (docs/guides/dns.md#names-inside-containers).
  *
  * Cost: a name with a dot is usually an outside name, so it reaches the catalog only if a container has it, or if it ends
  * in the name of one of the client's networks.

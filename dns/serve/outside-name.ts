@@ -1,7 +1,7 @@
 /**
  * Tells whether a container's query would have an answer without Heddle, from the upstream servers or by the container's
  * search domains. The resolver asks only before it would hide or delay such an answer
- * (docs/reference/dns.md#names-that-a-container-gets).
+ * (docs/guides/dns.md#names-inside-containers).
  *
  * A name in a domain with a wildcard (RFC 4592) does not count, because one `*.example.com` among the search domains would
  * otherwise take every name away. The addresses decide nothing: a wildcard's may change with each query, and the owner of a

@@ -40,7 +40,7 @@ export const declared = {
     SET_FOREIGN: { http: 409 },
     /**
      * The file is not a declaration. Nothing was changed.
-     * Fix: Correct the line and field that the message names. docs/reference/declaration.md lists the fields.
+     * Fix: Correct the line and field that the message names. docs/guides/declaration.md lists the fields.
      */
     SET_INVALID: { http: 400, exit: 2 },
     /**

@@ -8,7 +8,7 @@ export interface Expectation {
   /** Results that the view from the plain host must have, so that no comparison passes because nothing works. */
   readonly ofHost: View;
   readonly survey?: Partial<Survey> | undefined;
-  /** Matches the lines of `differences` that docs/reference/outgoing-traffic.md lists. */
+  /** Matches the lines of `differences` that docs/guides/hosts.md#outgoing-traffic lists. */
   readonly listed?: RegExp;
 }
 

@@ -55,7 +55,7 @@ export const apiCodes = {
   /**
    * A login needs a key set or the Kubernetes API, and the server got no usable response.
    * Fix: Check the URL, the certificate authority and the credentials in the auth method's `Config`
-   * (docs/guides/login.md).
+   * (docs/guides/acl.md#log-in-with-a-jwt).
    */
   API_PROVIDER_FAILED: {},
   /**

@@ -1,4 +1,4 @@
-# docs/reference/kubernetes.md has further details on some values.
+# docs/guides/kubernetes.md has further details on some values.
 
 # The cluster's name in the fabric. Each cluster of a fabric needs its own.
 clusterName: kubernetes

@@ -1,5 +1,5 @@
 /**
- * The pure core of `heddle policy suggest` (docs/reference/policy-suggest.md): one policy per chosen workload.
+ * The pure core of `heddle policy suggest` (docs/guides/policies.md#suggested-policies): one policy per chosen workload.
  *
  * - Every allowed flow of a selected container stays allowed, also when containers and names get other addresses, and
  *   when the kernel chooses other ports.

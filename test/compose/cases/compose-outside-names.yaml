@@ -1,4 +1,4 @@
-# Each form of name that only Heddle has, beside an outside name of the same spelling (docs/reference/dns.md).
+# Each form of name that only Heddle has, beside an outside name of the same spelling (docs/guides/dns.md).
 name: site
 services:
   client:

@@ -36,8 +36,7 @@ async function openapiDocument(operations: readonly Operation[], version: string
   const info = {
     title: "Heddle",
     version,
-    description:
-      "Heddle's own API. Consul's API on the same port is described in docs/reference/compatibility.md.",
+    description: "Heddle's own API. Consul's API on the same port is described in docs/guides/consul-api.md.",
     license: { name: "Apache-2.0", identifier: "Apache-2.0" },
   };
   // OpenAPI can describe the items of a stream only from 3.2 on.

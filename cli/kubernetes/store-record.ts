@@ -69,7 +69,7 @@ export function preparedText({ place, state }: PreparedStore): string {
     first: "is now the store of this cluster",
     same: "is the store of this cluster",
     replaced:
-      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/guides/kubernetes.md",
+      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/guides/kubernetes.md#restore-the-store",
   };
   return `the store at ${place} ${texts[state]}`;
 }
@@ -85,7 +85,7 @@ export async function prepareStore(options: StoreOptions): Promise<PreparedStore
   if (isEmbedded && hasGrown(lease) && (!existsSync(file) || readMarker(file)))
     throw new FabricError(
       "CLI_CONFLICT",
-      "prepare the store: this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes.md#high-availability",
+      "prepare the store: this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes.md#recovery",
     );
 
   const place = isEmbedded ? node : `${spec.split(":", 1)[0]}:${access.prefix}`;

@@ -16,7 +16,7 @@ type Certificate = Named<"subject"> & Counted<"leftMs">;
 
 const readAll = "use a token that may read all services";
 
-const replacementPage = "docs/guides/own-etcd.md";
+const replacementPage = "docs/guides/own-etcd.md#replace-a-server";
 
 type LostMember = Named<"engine" | "self" | "address" | "state"> &
   Counted<"working" | "members"> &

@@ -1,6 +1,6 @@
 /**
  * The sources and destinations that may use each path into a node. source-rules.ts turns this table into nftables rules,
- * and SECURITY.md prints it. The first row that matches a packet decides. A packet that passes must still be allowed
+ * and docs/concepts/security.md prints it. The first row that matches a packet decides. A packet that passes must still be allowed
  * by its network's policy (isolation.ts) and by the policies by label.
  *
  * Rows of different stages are in different chains, and a pass in one does not skip a drop in another. So a row that

@@ -1,4 +1,4 @@
-/** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
+/** The sources and destinations of source-table.ts, each in the words of docs/concepts/security.md and as matches of nftables. */
 import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/ownership.ts";

@@ -1,5 +1,5 @@
 /**
- * The fabric that docs/guides/setup.md builds: three machines with `heddle up` over the etcd that Heddle runs, and plain
+ * The fabric that docs/guides/servers.md builds: three machines with `heddle up` over the etcd that Heddle runs, and plain
  * nodes, with TLS and ACLs.
  *
  *     const cluster = await openProduction();      // s1, s2, s3, and the node n1 behind a router

@@ -200,7 +200,7 @@ const steps: Readonly<Record<SourceRowName, Step>> = {
     await lab.isDropped("foreign-nat", byVxlan(lab, (await lab.network("vxlan")).far[family], to));
     await lab.isAnswered({ from: far, to: lab.underlay(lab.beside)[family], port });
   }),
-  // The limit that SECURITY.md states: the VXLAN port believes a machine that forges the address of a node.
+  // The limit that the security model states: the VXLAN port believes a machine that forges the address of a node.
   tunnel: step(["vxlan"], ({ lab, far, target, family }) =>
     lab.arrives(byVxlan(lab, far[family], target[family])),
   ),

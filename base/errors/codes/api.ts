@@ -55,7 +55,7 @@ export const apiCodes = {
   /**
    * A login needs a key set or the Kubernetes API, and the server got no usable response.
    * Fix: Check the URL, the certificate authority and the credentials in the auth method's `Config`
-   * (docs/guides/acl.md#log-in-with-a-jwt).
+   * (docs/guides/acl.md).
    */
   API_PROVIDER_FAILED: {},
   /**
@@ -105,7 +105,7 @@ export const apiCodes = {
   /**
    * The request uses a Consul feature that Heddle does not have, such as service mesh. Ignoring it would give a
    * wrong answer, so the request is refused.
-   * Fix: Remove the parameter or field that the message names. docs/reference/compatibility.md lists the supported
+   * Fix: Remove the parameter or field that the message names. docs/guides/consul-api.md lists the unsupported
    * features.
    */
   API_UNSUPPORTED: { http: 400 },

@@ -1,4 +1,4 @@
-/** Probes the paths to all other nodes, and the containers' way through this host: docs/guides/clouds.md#paths. Both are loaded on demand. */
+/** Probes the paths to all other nodes, and the containers' way through this host: docs/guides/clouds.md#failing-paths. Both are loaded on demand. */
 import type { ContainerWatch, ContainerWatchOptions } from "./container-watch.ts";
 import type { MonitorOptions, PathMonitor } from "./path-monitor.ts";
 

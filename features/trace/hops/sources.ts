@@ -1,5 +1,5 @@
 /**
- * The hop of the source rules (SECURITY.md, "Sources"). They judge a packet as it arrives, after whatever changed it on
+ * The hop of the source rules (docs/concepts/security.md#source-checks). They judge a packet as it arrives, after whatever changed it on
  * the way, so they cannot be predicted from the two ends. Instead their counters are compared around a repeated probe.
  * Other traffic may raise a counter too, so the hop is only a warning, and states both numbers.
  */

@@ -41,7 +41,7 @@ export function page(): string {
     `These commands can ask: ${commands.flatMap(({ name, options }) => (options.some(({ flag }) => flag === "--yes") ? link(code(name), name) : [])).join(", ")}.`,
     "## Environment and exit status",
     program.epilog.split("\n").at(-1) ?? "",
-    "[environment.md](environment.md) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
+    "[The guide to configuration](../guides/configuration.md#environment-variables) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
     ...groups.flatMap(({ title, options }) => [`## ${title}`, optionList(options)]),
     "## Common options",
     "A command has these options if its first line names them.",

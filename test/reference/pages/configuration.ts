@@ -36,7 +36,7 @@ export function page(): string {
   return document("Configuration keys", "`cli/definitions/`", [
     `\`heddle up\`, \`server\` and \`agent\` read ${code(configPath)}, or the file of \`--config\`. Each key is also a flag: \`log-level\` is \`--log-level\`. A flag overrides an environment variable, which overrides the file. A process skips the keys of other roles. [The guide](../guides/configuration.md) explains the format.`,
     "The section `limits:` has no flags; [limits.md](limits.md) lists its keys.",
-    "The key `backup-command` has no flag either. It is a line for the shell that [receives each regular backup](../guides/setup.md#back-up), and a change needs no restart.",
+    "The key `backup-command` has no flag either. It is a line for the shell that [receives each regular backup](../operations/backups.md#keep-a-copy-elsewhere), and a change needs no restart.",
     "The column **reload** shows the effect of `systemctl reload` or SIGHUP. `yes`: the new value applies; for `upstream` only if it was set at the start. `content`: the files are read again, but a new path needs a restart. `no`: the change needs a restart.",
     table(
       ["key", "type", "meaning", "default", "roles", "reload"],

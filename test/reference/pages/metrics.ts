@@ -67,7 +67,7 @@ const introduction = `Every process serves its metrics at \`/v1/agent/metrics\`:
 - **With [ACLs](../guides/acl.md)**, Prometheus needs the token of \`heddle acl token create --for prometheus\` in \`authorization: { credentials: … }\`.
 - **In JSON**, names have dots: \`heddle.dns.dropped.total\`. Counters and samples start with the process, and not every ten seconds as in Consul.
 - **Names that begin with \`consul\`** have the same meaning as in Consul.
-- **Names that begin with \`heddle_etcd\`** exist only on servers that [run etcd](../guides/setup.md#three-servers).
+- **Names that begin with \`heddle_etcd\`** exist only on servers that [run etcd](../guides/servers.md).
 - **Histograms** are in seconds. That of HTTP requests leaves out blocking queries. That of the store has the \`request\`s \`transaction\` (until it is durable) and \`range\` (reads).`;
 
 /** prom-client measures these. */

@@ -45,7 +45,7 @@ export function page(): string {
         served.filter(isOwn).flatMap(operationRows),
       ),
       "## Consul's API",
-      "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
+      "[Consul compatibility](../guides/consul-api.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
       table(
         ["paths", "methods", "required", "filtered by", "tenant", "notes"],
         consulRows(served.filter((route) => !isOwn(route))),

@@ -44,6 +44,6 @@ metadata:
     heddle.io/server-nodes: {{ join "," . | quote }}
 {{- else }}
 {{- if $hasGrown }}
-{{- fail "this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes.md#high-availability for the way back to one" }}
+{{- fail "this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes.md#all-servers-are-lost-or-you-want-only-one for the way back to one" }}
 {{- end }}
 {{- end }}

@@ -14,8 +14,8 @@ import type { Writing } from "./beacon.ts";
 /** Allowance for other work on the machine. It grows with the load. */
 export const slackMs = 2000;
 /**
- * Time for an agent to mark its data as stale when its server is silent (docs/guides/dns.md, "When an answer may be
- * old") or has lost its store. A server reports the latter with a heartbeat, after failing to renew the node
+ * Time for an agent to mark its data as stale when its server is silent (docs/guides/dns.md, "Stale
+ * answers") or has lost its store. A server reports the latter with a heartbeat, after failing to renew the node
  * lease for half of its TTL.
  */
 const agentTellsMs = 8000;

@@ -1,8 +1,8 @@
 /**
  * Compares the age that answers claim with their true age. An answer is as old as the first acknowledged
  * write that it lacks. An answer without an age claims to be current; one with a time claims to include every
- * write up to that time. DNS reports the age by an Extended DNS Error (RFC 8914; docs/guides/dns.md, "When an answer
- * may be old"), HTTP by X-Consul-KnownLeader and X-Consul-LastContact.
+ * write up to that time. DNS reports the age by an Extended DNS Error (RFC 8914; docs/guides/dns.md, "Stale
+ * answers"), HTTP by X-Consul-KnownLeader and X-Consul-LastContact.
  */
 
 import { partitionPoint } from "../../../../base/search/index.ts";

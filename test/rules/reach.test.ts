@@ -6,7 +6,7 @@ import { table } from "../reference/markdown.ts";
 import { reachesByDefault, receivers, senders } from "../reference/reach-table.ts";
 import { projectRoot } from "./source-files.ts";
 
-const words = new Map([
+const words = new Map<boolean | undefined, string>([
   [true, "yes"],
   [false, "no"],
 ]);

@@ -13,7 +13,7 @@ const withShare = [
   [
     "`callsMax`",
     "requests that an agent forwards, and those of all agents at a server",
-    "ends the oldest blocking query or stream, or uses three quarters of `callsReserved`",
+    "ends the oldest blocking query or stream, or gets a reserved place",
   ],
   ["`blocking-queries`", "blocking queries at a server", "ends the oldest query with 429"],
   ["`event-streams`", "event streams at a server", "ends the oldest stream"],
@@ -23,35 +23,6 @@ const withShare = [
     "web pages, streams of the log and the metrics, logins",
     "gets a spare place, of half as many again",
   ],
-];
-
-const withoutShare = [
-  [
-    "`sessions`, `services`, `checks`, `kvTotalBytesMax` and other limits of stored records",
-    "A record has no owner, and cannot be taken back without breaking a lock or losing data. [ACLs](../guides/acl.md) decide who may create one.",
-  ],
-  [
-    "`probesInFlightMax`, `scriptsInFlightMax`",
-    "Nothing is refused: each check waits for its turn, and a slow run soon gives up its place.",
-  ],
-  [
-    "bodies in flight, `pipelinedMax`, `tcpInflightPerConnectionMax`, blocking queries with `?hash`",
-    "They are limited per connection, and connections have shares.",
-  ],
-  [
-    "`pendingTxnsMax`, and the bytes that wait for the disk",
-    "The store knows no clients. The share of writes limits their number, but not their size.",
-  ],
-  [
-    "`viewsMax` of DNS, `forwardCacheEntriesMax`, `readyEntriesMax` and other caches",
-    "An entry serves all clients, and a dropped one is fetched again.",
-  ],
-  ["`forwardHedgesMax`", "A query without a hedge still goes to the next server when the first has failed."],
-  [
-    "`barriersMax`, `lookupsMax`, `flowRequestsMax`, `followersMax`",
-    "With ACLs, their routes need `operator:read`.",
-  ],
-  ["the receive buffer of a UDP socket", "The kernel fills it before Heddle sees a source address."],
 ];
 
 export const sharesOfClients: readonly string[] = [
@@ -64,7 +35,6 @@ export const sharesOfClients: readonly string[] = [
     "host therefore need tokens of their own to get separate shares; without ACLs, any text serves as a token. Shares protect " +
     "from a client that is too busy, not from one that invents addresses or tokens.",
   table(["limit", "counts", "at the limit, a smaller client"], withShare),
-  "A client takes at most half of the spare places that are free. A connection, query or stream that ends for a smaller " +
-    "client always belongs to the largest one. These limits have no shares:",
-  table(["limit", "reason"], withoutShare),
+  "Limits of stored records, such as `sessions`, `services` and `kvTotalBytesMax`, have no shares, so use [ACLs](../guides/acl.md) to decide who may create one. " +
+    "Caches, the queue of checks, the size of waiting writes and the receive buffer of a UDP socket have none either.",
 ];

@@ -1,6 +1,6 @@
 /**
  * The intended rights of every route. api/access/route-rights.test.ts compares the product with this table, and
- * docs/reference/routes.md prints it. It is written by hand, so that `npm run docs` cannot approve a change of rights.
+ * docs/reference/http-api.md prints it. It is written by hand, so that `npm run docs` cannot approve a change of rights.
  *
  * Columns: path | methods | required rights | rights that change the response | results of four tokens under `--acl deny`.
  * The tokens are none, a narrow one, an operator's and a tenant's, as in that test. `yes`: served in full, or with the tenant's own. `no`: permission

@@ -12,24 +12,34 @@ import {
 import { code, document, prose, table } from "../markdown.ts";
 import { meaningAndDefault } from "../option-cells.ts";
 
-/** Options that many commands share. The page lists them once. */
-const groups = [
-  { title: "Connection options", options: ownOptions(describeCommand(remote(new Command()))) },
-  { title: "Store options", options: ownOptions(describeCommand(stored(new Command()))) },
-];
+/** Nearly all commands have the connection options, so the page lists the commands without them. */
+const connection = {
+  title: "Connection options",
+  options: ownOptions(describeCommand(remote(new Command()))),
+};
+const store = { title: "Store options", options: ownOptions(describeCommand(stored(new Command()))) };
+const groups = [connection, store];
 
 /** An option that so many commands have is described once. */
 const commonUsesMin = 6;
 
-/** A command that shares so many options with an earlier one of its group refers to that command. */
-const sharedOptionsMin = 3;
+/** A command that shares so many options with an earlier one refers to that command. */
+const sharedOptionsMin = 2;
 
 export function page(): string {
   const program = describeCommand(createProgram());
-  const commands = program.subcommands.flatMap(withSubcommands);
+  // Only Heddle's own pods run the subcommands of `heddle kubernetes`.
+  const commands = program.subcommands.flatMap((each) =>
+    each.name === "heddle kubernetes" ? each : withSubcommands(each),
+  );
+  const linksTo = (isListed: (command: DescribedCommand) => boolean) =>
+    commands
+      .filter(isListed)
+      .map(({ name }) => link(code(name), name))
+      .join(", ");
   const common = commonOptions(commands);
   return document("Commands", "`cli/definitions/`", [
-    "`heddle COMMAND --help` prints the same texts. An option whose value ends in `...` takes several values. The first line of a command says whether it has the [connection options](#connection-options) or the [store options](#store-options).",
+    "`heddle COMMAND --help` prints the same texts, with more examples. An option whose value ends in `...` takes several values. Besides its own options, a command has the [connection options](#connection-options), and the [store options](#store-options) and [common options](#common-options) that its first line names.",
     table(
       ["command", "purpose"],
       program.subcommands.map(({ name, description }) => [link(code(name), name), prose(description)]),
@@ -38,13 +48,19 @@ export function page(): string {
     table(["term", "meaning"], Object.entries(terms)),
     "## Confirmations",
     "Before a command deletes or replaces something that its arguments do not name, it lists that and asks. `--dry-run` only prints the list, and `--yes` skips the question. If standard input is no terminal and `--yes` is missing, the command changes nothing and exits with 2. The HTTP API never asks.",
-    `These commands can ask: ${commands.flatMap(({ name, options }) => (options.some(({ flag }) => flag === "--yes") ? link(code(name), name) : [])).join(", ")}.`,
+    `These commands can ask: ${linksTo(({ options }) => options.some(({ flag }) => flag === "--yes"))}.`,
     "## Environment and exit status",
     program.epilog.split("\n").at(-1) ?? "",
     "[environment.md](environment.md) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
-    ...groups.flatMap(({ title, options }) => [`## ${title}`, optionList(options)]),
+    `## ${connection.title}`,
+    optionList(connection.options),
+    `These commands do not have them: ${commands
+      .filter((each) => isRunnable(each) && !groupsOf(each).includes(connection))
+      .map(({ name }) => code(name.replace("heddle ", "")))
+      .join(", ")}.`,
+    `## ${store.title}`,
+    optionList(store.options),
     "## Common options",
-    "A command has these options if its first line names them.",
     optionList(common),
     ...commands.flatMap((command) => section(command, common, commands)),
   ]);
@@ -65,26 +81,33 @@ function section(
   common: readonly DescribedOption[],
   commands: readonly DescribedCommand[],
 ): string[] {
-  const { name, usage, description, aliases, subcommands } = command;
+  const { name, usage, description, aliases } = command;
   const options = ungroupedOptions(command);
   const own = options.filter((each) => isProcess(command) || !includes(common, each));
   const keys = isProcess(command) ? own.filter(({ flag }) => flag !== "--config") : [];
   const sharedWith = (other: DescribedCommand) => own.filter((each) => includes(other.options, each));
-  const sibling = earlierSiblings(command, commands).find(
-    (other) => sharedWith(other).length >= sharedOptionsMin,
-  );
+  const [sibling] = commands
+    .slice(0, commands.indexOf(command))
+    .filter(
+      (other) => !isProcess(command) && !isProcess(other) && sharedWith(other).length >= sharedOptionsMin,
+    )
+    .toSorted((a, b) => sharedWith(b).length - sharedWith(a).length);
   const shared = sibling ? sharedWith(sibling) : [];
   const choices = [
-    ...(own.length > 0 ? ["options"] : []),
-    ...groupsOf(command).map(({ title }) => title.toLowerCase()),
+    ...(groupsOf(command).includes(store) ? [store.title.toLowerCase()] : []),
     ...options.filter((each) => !own.includes(each)).map((each) => each.usage),
   ];
+  // The index has the description of a group.
+  const isGroup =
+    name.split(" ").length === 2 &&
+    command.subcommands.some((each) => commands.includes(each)) &&
+    !isProcess(command);
   const line = usage.replace(" [options]", choices.map((each) => ` [${each}]`).join(""));
   return [
     `${name.split(" ").length > 2 ? "###" : "##"} ${name}`,
-    subcommands.length === 0 || isProcess(command) ? code(line) : "",
+    isRunnable(command) && line !== name ? code(line) : "",
     [
-      `${prose(description.charAt(0).toUpperCase() + description.slice(1))}.`,
+      ...(isGroup ? [] : [`${prose(description.charAt(0).toUpperCase() + description.slice(1))}.`]),
       ...aliases.map((alias) => `Alias: ${code(alias)}.`),
     ].join(" "),
     [
@@ -97,33 +120,29 @@ function section(
       ...own.filter((each) => ![...keys, ...shared].includes(each)).map((each) => item(each.usage, each)),
     ].join("\n"),
     keys.length > 0
-      ? `The other options are also [keys of the configuration file](configuration.md), and are described there: ${keys.map(({ flag }) => code(flag)).join(", ")}.`
+      ? `The other options are the [keys of the configuration file](configuration.md) whose roles are ${code(name.replace("heddle ", ""))} or ${code("all")}.`
       : "",
     ...command.epilog.split("\n\n").map((text) => epilogParagraph(text, command)),
   ];
 }
 
-/** Commands at the top level have no group, and so no siblings. */
-function earlierSiblings(
-  command: DescribedCommand,
-  commands: readonly DescribedCommand[],
-): readonly DescribedCommand[] {
-  const siblings = commands.find(({ subcommands }) => subcommands.includes(command))?.subcommands ?? [];
-  return siblings.slice(0, siblings.indexOf(command));
-}
-
-/** Leaves out examples that only put plain names into the usage line, or that a subcommand has too. */
+/** Keeps the first example that does more than put plain names into the usage line, and that no subcommand has too. */
 function epilogParagraph(text: string, { name, subcommands }: DescribedCommand): string {
   const [title = "", ...lines] = linesOf(text);
   if (!/^Examples?:$/.test(title)) return prose(text);
   const below = subcommands.flatMap(withSubcommands).flatMap(({ epilog }) => linesOf(epilog));
   const examples = lines.filter((line) => !below.includes(line));
   const isPlain = (line: string) => line.startsWith(name) && /^( \w[\w-]*)*$/.test(line.slice(name.length));
-  return examples.every(isPlain) ? "" : ["```sh", ...examples, "```"].join("\n");
+  const example = examples.find((line) => !isPlain(line));
+  return example ? ["```sh", example, "```"].join("\n") : "";
 }
 
 function linesOf(text: string): string[] {
   return text.split("\n").map((line) => line.trim());
+}
+
+function isRunnable(command: DescribedCommand): boolean {
+  return command.subcommands.length === 0 || isProcess(command);
 }
 
 function isProcess({ name }: DescribedCommand): boolean {

@@ -35,7 +35,7 @@ export function page(): string {
   );
   return document("Errors", "`base/errors/codes/` and `features/*/declared.ts`", [
     "Every error has a code. Its message names the operation, the cause and what to do. Commands print the code after the message, or as a field with `--json`. The routes under `/v1/heddle/` return it in the response body; Consul's routes return only the message.",
-    "Unless an entry says otherwise, an HTTP response with this error has status 500, a command exits with status 1, and the CNI plugin returns [number](#cni-error-numbers) 100. [limits.md](limits.md) has the values of the limits.",
+    "Unless an entry ends with other numbers, an HTTP response with this error has status 500, a command exits with status 1, and the CNI plugin returns [number](#cni-error-numbers) 100. [limits.md](limits.md) has the values of the limits.",
     ...[...byModule]
       .toSorted(([a], [b]) => (a < b ? -1 : 1))
       .flatMap(([module, codes]) => moduleSection(module, codes)),
@@ -59,7 +59,9 @@ function moduleSection(module: string, codes: readonly DeclaredCode[]): string[]
     ...codes.flatMap(({ code, comment, path }) => {
       const [cause, fix] = markdownOf(comment).split(/\sFix: /);
       if (!cause || !fix) throw new Error(`${path}: give ${code} a comment with its cause and "Fix: …"`);
-      return [`### ${code}`, cause.trim(), `**Fix:** ${fix}`, statusesOf(code as ErrorCode)];
+      const parts = [cause.trim(), `**Fix:** ${fix}`, statusesOf(code as ErrorCode)].filter(Boolean);
+      const hasParagraphs = parts.some((part) => part.includes("\n"));
+      return [`### ${code}`, parts.join(hasParagraphs ? "\n\n" : " ")];
     }),
   ];
 }
@@ -81,9 +83,10 @@ function statusesOf(code: ErrorCode): string {
   const http = httpStatusOf(error);
   const exit = exitStatusOf(error);
   const cni: number = JSON.parse(failureAnswer("1.1.0", error).stdout).code;
-  return [
-    ...(http === 500 ? [] : [`HTTP status ${http}.`]),
-    ...(exit === 1 ? [] : [`Exit status ${exit}.`]),
-    ...(cni === cniErrorNumbers.failed ? [] : [`CNI error ${cni}.`]),
-  ].join(" ");
+  const unusual = [
+    ...(http === 500 ? [] : [`HTTP ${http}`]),
+    ...(exit === 1 ? [] : [`exit ${exit}`]),
+    ...(cni === cniErrorNumbers.failed ? [] : [`CNI ${cni}`]),
+  ];
+  return unusual.length > 0 ? `(${unusual.join(", ")})` : "";
 }

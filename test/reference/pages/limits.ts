@@ -211,7 +211,6 @@ export async function page(): Promise<string> {
       "A request for one more network, session, query, token, policy, peer or registration than its limit allows returns 429. " +
       "Counts are exact under concurrent requests to one server. Several servers together can exceed a count by the " +
       "requests that they handle at the same moment; `networks` is always exact.",
-    ...sharesOfClients,
     "## Settable limits",
     "These keys stand under `limits:` in the [configuration file](../guides/configuration.md#limits). A change needs a " +
       "restart. The last column has the name in the `details` of an error.",
@@ -221,18 +220,71 @@ export async function page(): Promise<string> {
       "The source explains the others, such as those of caches, batches and timers. No option changes a fixed limit unless its row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
       "`leasesMax`, and `pendingTxnsMax` limits concurrent calls.",
     ...fixed.flat(),
+    ...sharesOfClients,
   ]);
 }
 
-/** The words that the product has as strings or in messages, as in an error, and those that the manual has as code. */
-const named = new Set(
-  [
-    ...productFiles().map(({ text }) => text.match(/(?<=")\w+(?=")|\w+Max\w*(?=\)?\}[^`\n]*`)/g)),
-    ...listFiles()
-      .filter(({ path }) => /^docs\/(?!internals\/|reference\/limits).*\.md$/.test(path))
-      .map(({ text }) => text.match(/(?<=`)\w+(?=`)/g)),
-  ].flat(),
+/** The maxima that the product has as strings or in messages, as in an error. */
+const inErrors = new Set(
+  productFiles().flatMap(({ text }) => text.match(/(?<=")\w+Max(?:Bytes)?(?=")|\w+Max\w*(?=\)?\}[^`\n]*`)/g)),
 );
+
+/** The words that the manual has as code. */
+const inManual = new Set(
+  listFiles()
+    .filter(({ path }) => /^docs\/(?!internals\/|reference\/limits).*\.md$/.test(path))
+    .flatMap(({ text }) => text.match(/(?<=`)\w+(?=`)/g)),
+);
+
+/** Maxima that only size a cache, a batch, a retry or a list in the status. They refuse no input. */
+const ofMechanism = new Set([
+  "ignoredListedMax",
+  "faultsListedMax",
+  "gatewayMissesMax",
+  "newGatewayMissesMax",
+  "impairedAnswersMax",
+  "observedGapsMax",
+  "problemsPerKindMax",
+  "historyPerContainerMax",
+  "historyPerNodeMax",
+  "displacedBatchMax",
+  "endedHistoriesMax",
+  "answerNamesMax",
+  "rateLimitEntriesMax",
+  "forwardTriesMax",
+  "forwardHedgesMax",
+  "forwardCacheBytesMax",
+  "readyEntriesMax",
+  "readyBytesMax",
+  "dampedServicesMax",
+  "unusedBytesMax",
+  "claimsPerAllocationMax",
+  "regainsAtOnceMax",
+  "claimReadsAtOnceMax",
+  "vacatedBlocksMax",
+  "pendingMax",
+  "inspectionsMax",
+  "problemsShownMax",
+  "groupWritesMax",
+  "groupComparesMax",
+  "groupBytesMax",
+  "groupWriteBytesMax",
+  "pipelineWritesMax",
+  "pipelineValueBytesMax",
+  "pipelineAttemptsMax",
+  "writesPerTxnMax",
+  "writesBytesMax",
+  "prefixIndexesMax",
+  "tombstonesMax",
+  "endsInFlightMax",
+  "rightsCachedMax",
+  "serviceStreamsMax",
+  "renderWarningsMax",
+  "outputCharsMax",
+  "dumpAttemptsMax",
+  "bufferMaxBytes",
+  "sampledSourcesMax",
+]);
 
 /** The objects whose sizes and counts bound what users register, send or configure. */
 const ofInput = new Set([
@@ -273,7 +325,8 @@ const ofInput = new Set([
 ]);
 
 function isListed(name: string, exported: string): boolean {
-  return named.has(name) || (ofInput.has(exported) && /Max(?!Ms$)/.test(name));
+  if (inManual.has(name)) return true;
+  return !ofMechanism.has(name) && (inErrors.has(name) || (ofInput.has(exported) && /Max(?!Ms$)/.test(name)));
 }
 
 /** Omits the settable limits, and verifies that the table of keys has their defaults. */

@@ -1,11 +1,11 @@
-/** docs/reference/routes.md: the table of rights, with the summaries of Heddle's operations. */
+/** docs/reference/http-api.md: the table of rights, with the summaries of Heddle's operations. */
 import { heddleOperations } from "../../../api/create-api.ts";
 import { featureOperations } from "../../fixtures/feature-operations.ts";
 import { code, document, prose, table } from "../markdown.ts";
 import { type RouteRights, routeRights } from "../route-rights.ts";
 
-const nodeCheck = "`node:write` for a check of the node itself.";
-const nodeChange = "`node:write` if it changes the node or one of the node's own checks.";
+const nodeCheck = "A check of the node itself needs `node:write`.";
+const nodeChange = "A change of the node or of one of its own checks needs `node:write`.";
 
 /** Conditions that the one request per route of the test does not show. */
 const notes: readonly (readonly [RegExp, string])[] = [
@@ -14,10 +14,10 @@ const notes: readonly (readonly [RegExp, string])[] = [
   [/^\/v1\/acl\/login/, "Needs a valid bearer token of an auth method."],
   [/^\/v1\/acl\/logout/, "Needs a token from a login."],
   [/^\/v1\/agent\/check\//, nodeCheck],
-  [/^\/v1\/agent\/checks/, "`node:read` for the checks of the node itself."],
+  [/^\/v1\/agent\/checks/, "The checks of the node itself need `node:read`."],
   [
     /^\/v1\/agent\/service\/register/,
-    "Also for a service or check that it replaces, and a proxy's destination.",
+    "Also needs the right for a service or check that it replaces, and for a proxy's destination.",
   ],
   [/^\/v1\/catalog\/(de)?register/, nodeChange],
   [
@@ -26,15 +26,19 @@ const notes: readonly (readonly [RegExp, string])[] = [
   ],
   [/^\/v1\/query$/, "Queries without a name need no right to create, and `acl:write` to list."],
   [/^\/v1\/query\/\*/, "`…/execute` needs no right and is filtered by `service:read` and `node:read`."],
-  [/^\/v1\/txn/, "For a service. Each operation needs the right for its own key, node or service."],
+  [
+    /^\/v1\/txn/,
+    "The table shows an operation on a service. Each operation needs the right for its own key, node or service.",
+  ],
 ];
 
 export function page(): string {
   const unsupported = routeRights.filter(({ results }) => results[0] === "501");
   const served = routeRights.filter(({ results }) => !["400", "501"].includes(results[0] ?? ""));
   const isOwn = ({ path }: RouteRights) => path.startsWith("/v1/heddle/");
+  const ofConsul = served.filter((route) => !isOwn(route));
   return document(
-    "Routes",
+    "HTTP API",
     "`api/heddle/`, the `routes.ts` of features and the tested table `test/reference/route-rights.ts`",
     [
       "Without ACLs, only root's local sockets have `operator:write`, `acl:read` and `acl:write`. With [ACLs](../guides/acl.md), a request without a **required** right gets status 403. Without a right under **filtered by**, the response leaves out the entries or fields that need it. `key:write` means a rule `key` or `key_prefix` with the policy `write` for the key of the request; `write` includes `read`. The rules `agent` and `session` name the node. A `*` stands for the rest of the path. The column **tenant** says whether a tenant's token may use the route, for the tenant's own entries.",
@@ -46,10 +50,8 @@ export function page(): string {
       ),
       "## Consul's API",
       "[compatibility.md](compatibility.md) lists the differences from Consul. `/v1/config`, `/v1/enumerate`, `/v1/hosts/*`, `/v1/services/*` and `/v1/version` are the routes of Mesos-DNS, which need `--naming mesos`.",
-      table(
-        ["paths", "methods", "required", "filtered by", "tenant", "notes"],
-        consulRows(served.filter((route) => !isOwn(route))),
-      ),
+      table(["paths", "methods", "required", "filtered by", "tenant"], consulRows(ofConsul)),
+      noteList(ofConsul),
       "## Unsupported routes of Consul",
       `These return status 501 with the reason, except for the more specific paths above: ${unsupported.map(({ path }) => code(path)).join(", ")}.`,
     ],
@@ -58,12 +60,18 @@ export function page(): string {
 
 /** Paths of one family, such as `/v1/acl`, share a row if all other cells are equal. */
 function consulRows(routes: readonly RouteRights[]): string[][] {
-  const cells = (route: RouteRights) => [route.methods.join(" "), ...rightsCells(route), noteOf(route)];
+  const cells = (route: RouteRights) => [route.methods.join(" "), ...rightsCells(route)];
   const rows = Map.groupBy(routes, (route) => JSON.stringify([route.path.split("/")[2], cells(route)]));
   return [...rows.values()].map((same) => [
     same.map(({ path }) => code(path)).join(", "),
     ...same.slice(0, 1).flatMap(cells),
   ]);
+}
+
+function noteList(routes: readonly RouteRights[]): string {
+  return [...Map.groupBy(routes.filter(noteOf), noteOf)]
+    .map(([note, same]) => `- ${[...new Set(same.map(({ path }) => code(path)))].join(", ")}: ${note}`)
+    .join("\n");
 }
 
 function operationRows(route: RouteRights): string[][] {

@@ -1,6 +1,6 @@
 /**
- * Withdraws routes from BGP at a deadline, also when the agent is dead or hangs. One watchdog has the node's public addresses
- * (docs/internals/decisions/packets.md#announcing-only-while-served), and another one ends all routes with the node lease.
+ * Withdraws routes from BGP at a deadline, also when the agent is dead or hangs. One watchdog has the node's public addresses,
+ * and another one ends all routes with the node lease.
  *
  * The agent writes the deadline to a file, and a shell that outlives it reads that file. At the deadline, the shell writes a
  * statement that BIRD's export filters include, reloads BIRD, and exits. It also exits when the file is gone or names another

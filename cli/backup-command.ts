@@ -1,6 +1,6 @@
 /**
- * The operator's command that takes a backup off the machine, such as `age … | rclone rcat …`
- * (docs/internals/decisions/recovery.md#backups-that-leave). It gets the checked file on standard input.
+ * The operator's command that takes a backup off the machine, such as `age … | rclone rcat …`.
+ * It gets the checked file on standard input.
  *
  * Always holds: its standard output is discarded, because a mistaken command would print the fabric's secrets into the
  * journal. A failure of any program of a pipeline counts. So does a job in the background that outlasts the shell, because

@@ -1,6 +1,6 @@
 /**
- * The messages of `HttpBatches`, which carries the short HTTP requests of one agent and their answers
- * (docs/internals/decisions/control.md#speed-with-three-servers). A message has all that became ready in one turn of the event loop.
+ * The messages of `HttpBatches`, which carries the short HTTP requests of one agent and their answers.
+ * A message has all that became ready in one turn of the event loop.
  * Its heads are one JSON text, because V8 reads that several times faster than protobuf's nested messages.
  *
  * Always holds: no request and no answer's body in a batch has more than `batchedBytesMax`. So none queues behind a long

@@ -1,6 +1,6 @@
 /**
  * Chooses the address at which a client reaches a server that has several: a private one, a public one, and one of the other
- * address family. Agents, other servers and linked datacenters share this rule (docs/internals/decisions/control.md#learned-servers).
+ * address family. Agents, other servers and linked datacenters share this rule.
  *
  * Always holds: a client that knows the fabric only by public addresses sends nothing to a private address outside of its own
  * range. Its gateway would pass such packets on to the Internet, and providers take them for a scan.

@@ -1,6 +1,6 @@
 /**
  * Internal records are the service records that agents write for themselves: names of containers, members of the
- * selectors of network policies, and the facts of node-facts.ts (docs/internals/decisions/trust.md#internal-records). Two rules protect them:
+ * selectors of network policies, and the facts of node-facts.ts. Two rules protect them:
  *
  * - Readers trust the kind, which no client of any release can set. So a record that a client wrote through an earlier
  *   release has no effect.

@@ -278,7 +278,7 @@ export interface ServiceInstance {
 }
 
 /**
- * Kind of a service record that is the name of a container in a network (docs/internals/decisions/runtimes.md#container-names). DNS
+ * Kind of a service record that is the name of a container in a network. DNS
  * answers it; lists of services omit it.
  */
 export const containerNameKind = "container";

@@ -1,5 +1,5 @@
 /**
- * An embedded store that can move to etcd while it is in use (docs/internals/decisions/store.md#move-to-etcd). In this order:
+ * An embedded store that can move to etcd while it is in use. In this order:
  *
  *   1. `copied`: etcd has a state of the store, and then what changed meanwhile, until little is left.
  *   2. `paused`: writes and lease calls wait, and no lease ends. Reads continue.

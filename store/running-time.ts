@@ -1,5 +1,5 @@
 /**
- * Lasting evidence of a record's age (docs/internals/decisions/store.md#running-time). The elected server counts the time for which
+ * Lasting evidence of a record's age. The elected server counts the time for which
  * it runs on its monotonic clock, and notes which revisions existed at which count. The next one continues the stored count.
  * Whatever is deleted by age needs this evidence in addition to the wall clock, so a wrong clock deletes nothing.
  *

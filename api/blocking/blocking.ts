@@ -6,7 +6,7 @@
  * Always holds: the returned index is at least 1. It is read before the content, so that a change in between causes a
  * second response instead of being lost. The store has confirmed memory before a read gets here (confirmation.ts).
  *
- * Cost: readers of the same question share one answer, and are served in turns (docs/internals/decisions/api.md#shared-answers).
+ * Cost: readers of the same question share one answer, and are served in turns (docs/internals/invariants.md#the-http-api).
  */
 import { isFabricError } from "../../base/errors/index.ts";
 import { type Topic, topicKey } from "../../registry/index.ts";

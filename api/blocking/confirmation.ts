@@ -1,5 +1,5 @@
 /**
- * Decides which requests wait until the store has confirmed the server's memory (docs/internals/decisions/store.md#confirmed-reads).
+ * Decides which requests wait until the store has confirmed the server's memory (docs/internals/invariants.md#confirmed-reads).
  * The wait precedes the look-up of the token and the handler, so no route can forget it, and rights are as current as the data.
  * Where a majority of the servers confirms, a second wait follows the handler, until that majority has heard of the answer.
  *

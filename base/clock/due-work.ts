@@ -1,6 +1,6 @@
 /**
  * The passes that loops still owe to earlier requests. Every `Runner` counts them here, so that a process can say when it has
- * settled (docs/internals/decisions/control.md#barrier).
+ * settled (docs/internals/invariants.md#barrier).
  *
  * Always holds: a caller waits only for the requests before its call, so a loop that is never idle does not hold it.
  */

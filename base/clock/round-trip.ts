@@ -1,5 +1,5 @@
 /**
- * Lets timeouts between machines follow their distance (docs/internals/decisions/control.md#timeouts-follow-the-round-trip).
+ * Lets timeouts between machines follow their distance (docs/internals/invariants.md#timeouts-follow-the-round-trip).
  * A timeout is its value for a LAN plus a number of measured round trips.
  *
  * Always holds: on a LAN the round trip counts as 0, so every timeout has its plain value. The round trip is the shortest of

@@ -1,5 +1,5 @@
 /**
- * The tick that the periodic work of a process shares (docs/internals/decisions/processes.md#idle-fabric). Waking a thread costs more
+ * The tick that the periodic work of a process shares. Waking a thread costs more
  * than most passes do, so passes that are due at about the same time run together.
  *
  * Always holds: a delay is at most a fifth shorter than its interval, and at most 15 ms per second longer. The phase is that of

@@ -1,6 +1,6 @@
 /**
  * The keeper of this process's listening sockets, if it has one. A kept socket outlives the process, so clients wait in its
- * queue during a restart (docs/internals/decisions/processes.md#kept-sockets). Each function returns a descriptor of its own,
+ * queue during a restart (docs/internals/invariants.md#start-and-memory). Each function returns a descriptor of its own,
  * which the caller closes as usual.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Writes certificates with @peculiar/x509. Loading the library takes about 40 ms of CPU, so this module is imported
- * dynamically (docs/internals/decisions/code.md#certificates-by-a-library).
+ * dynamically.
  *
  * Nothing else may import the library, and nothing may import this module statically. The bundler would move the library
  * into a chunk of its own, which runs before the polyfill that the library needs.

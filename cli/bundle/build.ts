@@ -6,6 +6,8 @@
  * Invariants: `dist/current` is always a complete bundle, also during a build and after a crash. The previous bundle is kept,
  * so that processes that still run from it can load their remaining files. All that a process loads after its start lies in a
  * folder that is named after its digest, so no process gets code of another release. Only koffi's native module stays outside.
+ *
+ * esbuild builds only the web page. It lets a chunk import all files of an `index.ts`, which nearly doubles the CPU time of a start.
  */
 import { createHash, randomUUID } from "node:crypto";
 import {

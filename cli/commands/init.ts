@@ -1,7 +1,6 @@
 /**
  * `heddle init`: sets up an installed package as the server and first node of a fabric, and prints the commands for
- * further nodes and servers. `cli/setup/plan.ts` has the order of the changes, and docs/internals/decisions/servers.md#init-and-join
- * the reasons for the settings.
+ * further nodes and servers. `cli/setup/plan.ts` has the order of the changes.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";

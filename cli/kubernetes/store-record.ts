@@ -3,7 +3,7 @@
  *
  * A Lease records the id and the place of the store. It is not part of the manifest, so it survives `kubectl delete -f`.
  * The volume of an embedded store gets a node affinity, which is immutable and which the scheduler enforces. If the store
- * is replaced all the same, the servers start with a recovery (docs/internals/decisions/recovery.md#rebuilding-the-address-plan).
+ * is replaced all the same, the servers start with a recovery (docs/internals/invariants.md#recovery).
  *
  * Always holds: the recovery is stored before the Lease names the new store, so every step can be repeated after a crash.
  */

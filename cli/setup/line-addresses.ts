@@ -1,4 +1,4 @@
-/** Chooses the addresses that a printed join line carries (docs/internals/decisions/servers.md#init-and-join). */
+/** Chooses the addresses that a printed join line carries. */
 import type { ApiClient, ProcessStatus } from "../../api/index.ts";
 import { isLoopback, joinHostPort, parseIp } from "../../base/addr/index.ts";
 import { ipOf, isForeignPrivate, keyOfServer, type ServerPlace, trustLimits } from "../../control/index.ts";

@@ -13,7 +13,7 @@ export interface LocationOptions {
 
 /**
  * A server that gets a public address becomes a relay, unless the operator has decided otherwise. It has all keys of the
- * fabric anyway (docs/internals/decisions/servers.md#public-addresses). @throws CLI_USAGE
+ * fabric anyway. @throws CLI_USAGE
  */
 export function locationSettings(
   command: SetupCommand,

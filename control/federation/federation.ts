@@ -1,5 +1,5 @@
 /**
- * Links between datacenters on one server (docs/internals/decisions/api.md#links). `exporter/` serves this datacenter's exports,
+ * Links between datacenters on one server. `exporter/` serves this datacenter's exports,
  * and `importer/` keeps copies of the exports of others. The importer is loaded with the first link or failover record.
  *
  * Always holds: neither the start nor a read waits for another datacenter, except a consistent read.

@@ -7,7 +7,7 @@
  * immediately.
  *
  * The client of grpc-js is not used. An idle agent has 5 % of its memory to spare, and that client takes all of it: 2.0 of 40 MiB,
- * and 6 % of the heap (docs/internals/decisions/control.md#own-grpc).
+ * and 6 % of the heap.
  */
 
 import { type ClientHttp2Session, connect as connectHttp2, constants, type Http2Session } from "node:http2";

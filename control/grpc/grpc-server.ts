@@ -1,8 +1,7 @@
 /**
  * Serves gRPC over connections that another module has accepted and authenticated. The server of grpc-js is not used.
  * An agent cancels a call whenever a client gives up a blocking query, and that server drops the connection after about 1,100
- * cancellations in a burst. With 1,000 nodes, it also takes 1.3 to 1.6 times the CPU time per heartbeat
- * (docs/internals/decisions/control.md#own-grpc).
+ * cancellations in a burst. With 1,000 nodes, it also takes 1.3 to 1.6 times the CPU time per heartbeat.
  *
  * Always holds: an unknown path gets the status UNIMPLEMENTED; a connection closes `idleMs` after its last call
  * or its GOAWAY.

@@ -1,7 +1,7 @@
 /**
  * Keeps one certificate of this process valid now. The wall clock may jump in both directions, and timers stand still
  * during a suspend, so no time of renewal is computed in advance: the keeper compares the certificate with the clock at
- * each look (docs/internals/decisions/trust.md#certificates-follow-the-clock).
+ * each look.
  *
  * Always holds: one renewal runs at a time, and `renew` is followed by a renewal that begins after it.
  *

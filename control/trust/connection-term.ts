@@ -1,6 +1,6 @@
 /**
  * The time for which a server keeps the connection of a node or link. Event streams and locks cannot move to another
- * connection, so a renewal extends the existing one (docs/internals/decisions/trust.md#connections-outlast-renewals).
+ * connection, so a renewal extends the existing one.
  *
  * Always holds: a connection ends when its holder's last certificate has ended, or when the store cannot confirm a later
  * one. The time runs on a timer, so a jump of the wall clock closes no connection.

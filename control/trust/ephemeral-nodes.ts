@@ -1,5 +1,5 @@
 /**
- * The records of nodes that are expected to vanish (docs/internals/decisions/trust.md#ephemeral-nodes). The mark is one
+ * The records of nodes that are expected to vanish. The mark is one
  * record per node, written in the transaction that records the node's first certificate.
  *
  * Always holds: each machine gets a random generation, which the store has only while the machine is a member. The

@@ -1,4 +1,4 @@
-/** Code that servers and agents share for `heddle wait` (docs/internals/decisions/control.md#barrier). */
+/** Code that servers and agents share for `heddle wait` (docs/internals/invariants.md#barrier). */
 import * as z from "zod";
 import { type Clock, dueWork, pause } from "../../base/clock/index.ts";
 import type { Log } from "./log.ts";

@@ -1,5 +1,5 @@
 /**
- * Tells a machine from its copies (docs/internals/decisions/servers.md#copied-machines) by two ids: the one that systemd gives an
+ * Tells a machine from its copies by two ids: the one that systemd gives an
  * installation (machine-id(5)), and the one that firmware or hypervisor give the hardware (SMBIOS, device tree). Either may be
  * missing, and is then ignored.
  *

@@ -9,7 +9,7 @@
  *
  * Always holds: a backup is restored only into a store that has no user data and serves no node, such as the one that
  * servers leave behind when they start on an emptied engine. The servers then recover the address plan from the nodes
- * before they admit one (docs/internals/decisions/recovery.md#rebuilding-the-address-plan), because the plan in the backup may be
+ * before they admit one (docs/internals/invariants.md#recovery), because the plan in the backup may be
  * older than the nodes' blocks.
  */
 

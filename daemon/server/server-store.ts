@@ -1,6 +1,6 @@
 /**
- * The store of a server, and where it is. An embedded store can move to etcd while the server runs
- * (docs/internals/decisions/store.md#move-to-etcd). Clients, sessions and watches continue, because no part restarts. Each part
+ * The store of a server, and where it is. An embedded store can move to etcd while the server runs.
+ * Clients, sessions and watches continue, because no part restarts. Each part
  * that works differently on a shared store changes its ways in a listener of `onShared`.
  */
 import { Attempts, type Clock, pause } from "../../base/clock/index.ts";

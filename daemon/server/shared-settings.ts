@@ -1,5 +1,5 @@
 /**
- * Settings that all servers must share, although each has its own options (docs/internals/decisions/servers.md#shared-settings).
+ * Settings that all servers must share, although each has its own options.
  * Pure.
  *
  * Always holds: a stored value changes only at the start of a server whose option was edited, and only if every expected

@@ -1,5 +1,5 @@
 /**
- * The stages of a move, and the messages between servers, agents and commands (docs/internals/decisions/consul-move.md).
+ * The stages of a move, and the messages between servers, agents and commands (docs/internals/invariants.md#the-move-from-consul).
  *
  *     beside → switching → switched → finished
  *        ↑  ←      ↓        ↓    ↑

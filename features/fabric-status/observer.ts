@@ -1,5 +1,5 @@
 /**
- * Collects the facts of the fabric on a server, and has each aspect examined (docs/internals/decisions/status.md#status-of-the-fabric).
+ * Collects the facts of the fabric on a server, and has each aspect examined.
  *
  * Always holds: it answers without the store, from memory and from the last successful reads.
  *

@@ -1,7 +1,7 @@
 /**
  * The part that gives each host port one owner. The packet filter publishes the ports of containers before any socket gets the
  * packet. This part refuses a port at which a program listens, holds the published ones against later programs, and reports
- * the conflicts that remain. See docs/internals/decisions/runtimes.md#published-ports.
+ * the conflicts that remain. The holding socket does not listen, so a client that the filter does not serve tries its next address.
  */
 
 import type { TenantHooks } from "../../daemon/agent/index.ts";

@@ -1,6 +1,6 @@
 /**
  * Writes and removes members, many in one transaction where their kind allows it. Keys that are created together share their
- * CreateIndex, like those of a transaction of Consul (docs/internals/decisions/api.md#sets).
+ * CreateIndex, like those of a transaction of Consul.
  */
 import { isFabricError } from "../../base/errors/index.ts";
 import type { SetChange } from "./declaration/member.ts";

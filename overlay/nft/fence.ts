@@ -1,5 +1,5 @@
 /**
- * Ends the node lease in the kernel, so that it also ends while no agent runs (docs/internals/decisions/leases.md#the-fence-in-the-kernel).
+ * Ends the node lease in the kernel, so that it also ends while no agent runs (docs/internals/invariants.md#node-leases).
  *
  * The elements of one set time out with the lease. Without them, no packet leaves the node with an address of a pool as its
  * source. The set is part of the node's own tables.

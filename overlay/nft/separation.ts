@@ -8,7 +8,7 @@
  * belongs to a container whose interface another plugin created; source-table.ts judges it.
  *
  * The ports of the tunnels close as well, because VXLAN would carry any packet into the network.
- * All rules are absent without such a network (docs/internals/decisions/policies.md#separate-networks).
+ * All rules are absent without such a network.
  */
 import { hostPrefix } from "../entry/ownership.ts";
 import { publishedPorts } from "./isolation.ts";

@@ -5,7 +5,7 @@
  * The client's node decides, because other nodes see only a masqueraded source. It refuses every address of the fabric's
  * machines, apart from their HTTPS API. It translates a tenant's published port on another node itself, straight to the
  * container. So an outdated list of ports can lead a client only to a container that the rules judge, and never to the next
- * owner of the port (docs/internals/decisions/policies.md#the-floor-of-tenants).
+ * owner of the port.
  *
  * Cost: one element per pool, and no rule per tenant. All objects are absent without a tenant's network.
  */

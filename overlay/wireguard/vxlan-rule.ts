@@ -4,7 +4,7 @@
  * `vxlanRule` classifies a pair by its settings, and vxlan-verdict.ts has the last word, from what has happened between the two.
  *
  * VXLAN between public addresses is readable on the Internet. A packet for another site's private address follows the
- * default route, and providers take it for a scan. docs/internals/decisions/packets.md#encryption-between-sites has the reasons.
+ * default route, and providers take it for a scan. docs/internals/invariants.md#paths has the reasons.
  */
 import {
   cidrContains,

@@ -1,6 +1,7 @@
 /**
  * The DNS settings for a container of podman, which appends the host's name servers and search domains to those of a CNI
- * result (docs/internals/decisions/runtimes.md#resolver-of-podman).
+ * result.
+ * musl asks all servers at once, so the result lists Heddle three times: musl and glibc use only the first three.
  *
  * Source: addResolvConf in podman's libpod/container_internal_common.go.
  */

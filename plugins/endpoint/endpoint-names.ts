@@ -1,6 +1,6 @@
 /**
- * The DNS names of CNI and podman containers, as the same records that Docker's containers get
- * (docs/internals/decisions/runtimes.md#container-names). They follow from the endpoints, so the agent does not store them.
+ * The DNS names of CNI and podman containers, as the same records that Docker's containers get.
+ * They follow from the endpoints, so the agent does not store them.
  */
 import { hash } from "node:crypto";
 import {

@@ -5,7 +5,7 @@
  *
  * The agent notifies the server while the journal writes, so that the two commits run concurrently. If the journal
  * fails, the agent sends the previous state as well. If the agent dies in between, the comparison after its start
- * reverts changes that were never confirmed (docs/internals/decisions/control.md#registrations).
+ * reverts changes that were never confirmed.
  *
  * Always holds: a check's service is registered; ids are unique; counts are within the limits; repeated registration
  * keeps the status of the checks, as in Consul.

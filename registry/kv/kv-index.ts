@@ -3,8 +3,8 @@
  *
  * The index of a key is its ModifyIndex; the index of an absent key is its tombstone. The index of a prefix is the
  * largest index below it, including tombstones. It is cached for requested prefixes, because clients poll the same
- * few prefixes over 100,000 keys. An unused prefix has the index of a folder above it
- * (docs/internals/decisions/api.md#unused-prefixes).
+ * few prefixes over 100,000 keys. An unused prefix has the index of a folder above it.
+ * With the index of the whole store, as in Consul, its readers would never block on a busy store.
  */
 import type { KvEntry } from "../model.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";

@@ -1,6 +1,6 @@
 /**
- * Sends concurrent writes of one key to a distant store without waiting for each other
- * (docs/internals/decisions/store.md#write-groups). An ordinary write compares the revision that the previous one has returned, so
+ * Sends concurrent writes of one key to a distant store without waiting for each other.
+ * An ordinary write compares the revision that the previous one has returned, so
  * twenty writes would take twenty round trips. A write in the pipeline compares the bytes that the previous one will store.
  *
  * Always holds: each write has a transaction of its own, which is right for the bytes that it compares. The order of arrival

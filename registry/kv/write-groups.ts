@@ -1,6 +1,6 @@
 /**
  * Lets concurrent writes of different keys share one transaction of a shared store, which costs little more than a
- * transaction for one key (docs/internals/decisions/store.md#write-groups). A write is sent at once if no other is in
+ * transaction for one key (docs/internals/invariants.md#write-groups). A write is sent at once if no other is in
  * flight or waiting. Otherwise it joins the next group, which has the comparisons and the operations of all its writes.
  *
  * Always holds:

@@ -1,5 +1,5 @@
 /**
- * Lets a majority of the servers confirm a read in place of etcd (docs/internals/decisions/store.md#a-majority-confirms-reads).
+ * Lets a majority of the servers confirm a read in place of etcd (docs/internals/invariants.md#a-majority-confirms-reads).
  * The servers tell each other the highest revision of which they have heard. `spread` gives a revision to a majority before a
  * client learns of it, `confirm` asks a majority, and any two majorities share a server.
  *

@@ -1,6 +1,6 @@
 /**
  * The record that names the server processes whose majority confirms reads, and the rule by which each of them changes it
- * (docs/internals/decisions/store.md#a-majority-confirms-reads). Pure.
+ * (docs/internals/invariants.md#a-majority-confirms-reads). Pure.
  *
  * The record goes round through three states. While it *gathers*, each server takes its seat, and the last one makes it
  * *complete*. Only then do reads use it. As soon as one seat is vacant, it *dissolves*: the others leave too, and it gathers

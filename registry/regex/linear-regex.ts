@@ -1,6 +1,5 @@
 /**
- * Regular expressions from clients, with the syntax and the linear time of RE2, which Consul uses
- * (docs/internals/decisions/code.md#maintained-packages).
+ * Regular expressions from clients, with the syntax and the linear time of RE2, which Consul uses.
  * JavaScript's own engine backtracks, so a short pattern can block the process for hours.
  *
  * Cost: the first pattern loads the engine (16 ms of CPU, 7 MB). Each pattern takes 20 to 600 µs, so keep it compiled.

@@ -1,5 +1,5 @@
 /**
- * Decides that a node or a server of a shared store is dead (docs/internals/decisions/servers.md#pulses). Every server runs a
+ * Decides that a node or a server of a shared store is dead (docs/internals/invariants.md#pulses). Every server runs a
  * reaper. It revokes the leases of its own sessions that have ended, and deletes the records of servers whose pulse stays
  * away.
  *

@@ -1,6 +1,6 @@
 /**
  * Shows the other servers of a shared store that this process runs, by the key `pulses/<id>` with a short lease
- * (docs/internals/decisions/servers.md#pulses). The server's record and the liveness keys of its nodes name this id and have
+ * (docs/internals/invariants.md#pulses). The server's record and the liveness keys of its nodes name this id and have
  * long leases, so they outlast a stall of the store. The reapers of the other servers remove them if the pulse stays away.
  *
  * The lease is longer by the allowances for a distant store and for the most distant agent, which needs that time to notice

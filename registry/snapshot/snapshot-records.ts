@@ -1,6 +1,6 @@
 /**
  * Selects the records that are useful in a snapshot and safe to restore: everything that people and their tools
- * wrote. docs/internals/decisions/recovery.md#snapshots gives the reasons for what is omitted: data that agents report again, data
+ * wrote. docs/internals/invariants.md#recovery gives the reasons for what is omitted: data that agents report again, data
  * attached to a lease, the address plan (older claims would break uniqueness), and history and events (which belong
  * to these revisions).
  *

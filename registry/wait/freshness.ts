@@ -1,5 +1,5 @@
 /**
- * Determines how current the registry's memory is (docs/internals/decisions/store.md#confirmed-reads). A confirmation reads the store's
+ * Determines how current the registry's memory is (docs/internals/invariants.md#confirmed-reads). A confirmation reads the store's
  * revision and waits until the watch has delivered it. Memory then contains every write from before the confirmation began.
  *
  * Always holds: the age counts from the start of the last confirmation, so it is right before a loss is noticed. No

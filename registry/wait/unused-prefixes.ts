@@ -1,6 +1,6 @@
 /**
- * Watched prefixes without keys, by the folder whose changes wake their readers
- * (docs/internals/decisions/api.md#unused-prefixes). A write visits only the folders above its key.
+ * Watched prefixes without keys, by the folder whose changes wake their readers.
+ * Spring Cloud Consul polls its prefixes in turn, and relies on that wake-up. A write visits only the folders above its key.
  */
 import { PrefixTable } from "./prefix-table.ts";
 

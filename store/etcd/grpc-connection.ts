@@ -6,7 +6,7 @@
  * - The library never connects again by itself, because the next connection may lead to another etcd.
  * - Proxy variables have no effect.
  *
- * Cost: docs/internals/decisions/store.md#etcd-through-grpc-js.
+ * Cost: the library adds about 0.2 ms of CPU time to a call. Its lower interface, `Channel.createCall`, saves at most 2 %.
  */
 import type { SecureContext } from "node:tls";
 import {

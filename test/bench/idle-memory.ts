@@ -2,7 +2,7 @@
  * Measures the memory of a server, of an agent that has joined it over TLS, of `heddle up` and of Consul. All run at once, with
  * their default options. Private memory is RssAnon; RSS adds the pages of Node's program, which all processes of a host share.
  *
- * An idle agent grows and shrinks (docs/internals/decisions/processes.md#light-agent), so `idle` is the median and `idle_peak` the
+ * An idle agent grows and shrinks (docs/internals/invariants.md#start-and-memory), so `idle` is the median and `idle_peak` the
  * maximum of one sample per second, from `settleSeconds` after the start until `idleSeconds`.
  * `used` is one sample right after light use, before
  * the process has returned its garbage.

@@ -1,5 +1,5 @@
 /**
- * A model of the reads that a majority of servers confirms (docs/internals/decisions/store.md#a-majority-confirms-reads), and a
+ * A model of the reads that a majority of servers confirms (docs/internals/invariants.md#a-majority-confirms-reads), and a
  * search of all its states. The servers change their record with the product's own functions.
  *
  * The model follows one write, and asks whether a read can miss it after a client has learned of it. It allows more than the

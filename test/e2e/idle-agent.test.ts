@@ -1,5 +1,5 @@
 /**
- * Keeps an idle agent light (docs/internals/decisions/processes.md#light-agent): it loads no feature that is not in use, and its
+ * Keeps an idle agent light (docs/internals/invariants.md#start-and-memory): it loads no feature that is not in use, and its
  * heap has a budget. Both depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
  *
  * If a new feature fails here, load it by `await import(…)` at its first use, and create no schema when a module is loaded.

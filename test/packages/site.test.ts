@@ -53,7 +53,7 @@ test("the sidebar has every page of the manual", async () => {
   const { page } = await visit(browser, index);
   const listed = await page.locator(".VPSidebar a").evaluateAll((all) => all.map((a) => a.pathname));
   const wanted = listPaths()
-    .filter((path) => /^docs\/.*\.md$/.test(path) && !/README|\/decisions\//.test(path))
+    .filter((path) => /^docs\/.*\.md$/.test(path) && !path.includes("README"))
     .map((path) => `/heddle/${path.replace(/md$/, "html")}`);
   expect(listed).toEqual(expect.arrayContaining(wanted));
 });

@@ -8,7 +8,6 @@ import { listFiles, projectRoot, type SourceFile } from "./source-files.ts";
 const files = listFiles();
 const pages = files.filter(({ path }) => path.endsWith(".md"));
 const isIn = (folder: string) => (page: SourceFile) => page.path.startsWith(folder);
-const isDecision = isIn("docs/internals/decisions/");
 const proseOf = ({ text }: SourceFile) => text.replace(/^ *```.*?^ *```/gms, "");
 
 function anchorsOf(page: SourceFile): string[] {
@@ -59,7 +58,7 @@ test("every page and heading that the code names exists", () => {
 test("the index lists every page", () => {
   const index = pages.filter(({ path }) => path === "docs/README.md");
   const listed = new Set(["docs/README.md", ...index.flatMap(linksOf).map(({ path }) => path)]);
-  const unlisted = pages.filter(isIn("docs/")).filter((page) => !isDecision(page) && !listed.has(page.path));
+  const unlisted = pages.filter(isIn("docs/")).filter((page) => !listed.has(page.path));
   expect(unlisted.map(({ path }) => path)).toEqual([]);
 });
 

@@ -1,6 +1,5 @@
 /**
- * Passes a question to the other servers, one of which may have the session of the target
- * (docs/internals/decisions/control.md#questions-between-servers).
+ * Passes a question to the other servers, one of which may have the session of the target.
  *
  * A server calls as the node `server:NAME`, with a certificate that it issues to itself. No real node has such a name,
  * because a host name contains no colon. The question of such a caller is never passed on again.

@@ -1,7 +1,7 @@
 /**
  * Tells the subscribers of a peer group whether all nodes have registered their members of it. Each node registers a digest
  * of the groups that it has evaluated, after their members. The progress is an item of the members' own view, so it never
- * arrives before them (docs/internals/decisions/policies.md#policy-changes).
+ * arrives before them (docs/internals/invariants.md#policy-changes).
  *
  * Always holds: the item exists only while a policy names the group, and meanwhile a node that has reported stays reported.
  *

@@ -1,6 +1,6 @@
 /**
  * The servers that an agent knows: those of `--server`, and those that it has learned from the servers' directory. It does
- * no I/O. docs/internals/decisions/control.md#learned-servers has the reasons.
+ * no I/O.
  *
  * Always holds: a configured address is never dropped. A learned address is used only after the agent has verified it, so
  * an address that this node cannot reach delays no failover. The agent uses only one address of each server.

@@ -1,5 +1,5 @@
 /**
- * The list of the container names that have a dot, per network (docs/internals/decisions/runtimes.md#dotted-names). With it, an
+ * The list of the container names that have a dot, per network. With it, an
  * agent tells `s3.example.org` from an outside name without asking a server.
  *
  * Each node publishes one internal record per such name of its containers, and follows the lists of its own networks. A list

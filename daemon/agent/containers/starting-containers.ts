@@ -1,6 +1,6 @@
 /**
- * The list of the Docker containers that have an address but no names yet, per network
- * (docs/internals/decisions/runtimes.md#names-of-starting-containers). Docker tells the names only after the start. A node that
+ * The list of the Docker containers that have an address but no names yet, per network.
+ * Docker tells the names only after the start. A node that
  * misses a name while the list has entries waits for those containers, instead of denying the name.
  *
  * Each node publishes one internal record per such address, from the attachment until just after the names, so that the

@@ -1,6 +1,5 @@
 /**
- * The containers of the fabric for DNS, including those whose names are still on their way
- * (docs/internals/decisions/runtimes.md#names-of-starting-containers).
+ * The containers of the fabric for DNS, including those whose names are still on their way.
  *
  * Always holds: a query waits only for a container that was starting when the query came, and the waiting queries of one
  * network leave room for those of the others.

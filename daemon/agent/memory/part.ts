@@ -1,4 +1,4 @@
-/** The part that returns the garbage of the start and of later bursts to the system (docs/internals/decisions/processes.md#light-agent). */
+/** The part that returns the garbage of the start and of later bursts to the system (docs/internals/invariants.md#start-and-memory). */
 import { shrinkHeap } from "../../../base/memory/index.ts";
 import { trimMalloc } from "../../../kernel/index.ts";
 import { agentPart } from "../agent-part.ts";

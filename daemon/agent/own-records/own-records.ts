@@ -1,6 +1,6 @@
 /**
- * The node's own containers and services, for the time in which the servers cannot publish them
- * (docs/internals/decisions/control.md#own-records). They then replace this node's items in the views, so that DNS and
+ * The node's own containers and services, for the time in which the servers cannot publish them.
+ * They then replace this node's items in the views, so that DNS and
  * service addresses follow every local change.
  *
  * Always holds: while the servers have the node's records, the views apply unchanged. The own records apply from the loss of

@@ -1,7 +1,7 @@
 /**
  * The owner of the addresses at which other machines reach this one: the agent, the server and its member of etcd all ask
  * it. A DHCP lease may arrive late or change, and the way to the servers may move to another link (underlay-choice.ts,
- * docs/internals/decisions/servers.md#one-address).
+ * docs/internals/invariants.md#addresses-of-servers).
  *
  * Always holds: a node that loses its address continues to advertise it until there is another one, so the other nodes'
  * routes survive a short gap. That also holds across a restart, unless the host knows no other server. Such a host starts

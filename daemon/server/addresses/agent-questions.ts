@@ -1,5 +1,5 @@
 /**
- * Asks agents a question, whichever server has their session (docs/internals/decisions/control.md#questions-to-nodes). A question
+ * Asks agents a question, whichever server has their session. A question
  * for the agents of other servers passes through the shared store, which is the one thing that all servers reach: it is
  * written to `questions/asked/<id>`, and each server writes the answers of its own agents to
  * `questions/answered/<id>/<node>`. All these keys have one lease, which ends with the question.

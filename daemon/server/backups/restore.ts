@@ -1,5 +1,5 @@
 /**
- * Restores chosen user data of a backup into the running fabric (docs/internals/decisions/recovery.md#undo-from-a-backup).
+ * Restores chosen user data of a backup into the running fabric.
  *
  * Always holds:
  * - Everything is planned and checked before the first write.

@@ -1,5 +1,5 @@
 /**
- * `heddle wait` on the server that gets the request (docs/internals/decisions/control.md#barrier). In one round, every living
+ * `heddle wait` on the server that gets the request (docs/internals/invariants.md#barrier). In one round, every living
  * node applies the store's present content, and stores what it publishes in reaction. Between rounds, the servers give
  * out the addresses that services lack, and their loops end the passes that are due.
  *

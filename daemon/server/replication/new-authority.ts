@@ -1,5 +1,5 @@
 /**
- * Replaces etcd's authority, whose key every former server has kept (docs/internals/decisions/servers.md#a-new-authority).
+ * Replaces etcd's authority, whose key every former server has kept (docs/internals/invariants.md#supervised-etcd).
  * This server seals the next authority to each other member's own key, and switches when all of them have stored it.
  * The others switch when they see a member with a certificate of that authority (`followSuccessor` of local-member.ts).
  *

@@ -1,5 +1,5 @@
 /**
- * The latest report of every node, on every server (docs/internals/decisions/status.md#status-of-the-fabric). The server with the
+ * The latest report of every node, on every server. The server with the
  * node's session keeps the report in memory, and copies it to `reports/nodes/<node>` if the store is shared. Neither the
  * registry nor a view reads that prefix, so no watcher wakes.
  *

@@ -1,6 +1,6 @@
 /**
  * Remembers which container had which address, and finds the previous address of a container that starts again. See
- * docs/internals/decisions/docker-addresses.md.
+ * docs/internals/invariants.md#container-runtimes.
  *
  * A record is only a wish. It holds no lease, and the allocator decides whether the address is still to be had, so a
  * lost or outdated record cannot give an address to two containers. A record ends with its container.

@@ -5,7 +5,7 @@
  * container whose inspection returns during the request is therefore not the requester.
  *
  * Invariant: a container is returned only if every other one is ruled out. A delay is never evidence;
- * it only ends the search. See docs/internals/decisions/docker-addresses.md.
+ * it only ends the search.
  *
  * Cost: the lists of the running containers and of the network's stopped ones, and one inspection per stopped one. Only if a
  * wanted container remains, one inspection per running container outside of the network follows. While one of those is busy,

@@ -1,6 +1,6 @@
 /**
  * Asks podman for the settings of a starting container, because netavark passes a driver neither its labels nor its other
- * networks (docs/internals/decisions/runtimes.md#labels-of-podman).
+ * networks.
  *
  * podman holds the locks of the container, its pod and the networks until the driver has answered. `inspect`, `ps`,
  * `network inspect` and the API would wait for them, and so would `generate spec` for the pod itself.

@@ -2,7 +2,7 @@
  * Decides what the node may do for the checks in a container's labels and variables. Pure.
  *
  * The node reaches every network, its own loopback and the outside, and a check's output shows what it has read. A container
- * must not gain any of that through a check (docs/internals/decisions/runtimes.md#targets-of-checks).
+ * must not gain any of that through a check.
  */
 import { familyOf, type Ip, isIp, joinHostPort } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";

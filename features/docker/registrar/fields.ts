@@ -13,8 +13,7 @@
  * interpret the values.
  *
  * Applications have variables named `SERVICE_…` too, and keep secrets in them, whereas every node can read the catalog.
- * So a variable counts only as far as the container has chosen Registrator's convention
- * (docs/internals/decisions/runtimes.md#private-variables).
+ * So a variable counts only as far as the container has chosen Registrator's convention.
  */
 import { defaultAgentLimits, preferKey } from "../../../registry/index.ts";
 import { portOf } from "./facts.ts";

@@ -4,7 +4,7 @@
  * network of some host, so values that assume a shared Docker network are rewritten or reported. Pure.
  *
  * Traefik drops a router that two instances define differently. Tags must therefore result in the same routers as those of
- * the previous release, and may only add further ones (docs/internals/decisions/runtimes.md#defaults-of-traefik).
+ * the previous release, and may only add further ones.
  *
  * Sources: https://doc.traefik.io/traefik/providers/docker/ and …/consul-catalog/
  */

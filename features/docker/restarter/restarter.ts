@@ -1,7 +1,7 @@
 /**
  * Completes the engine's restart policies. An engine tries once to start a container, at its own start or after the
  * container's exit, and gives up if the network driver refuses (moby issue 39559). This module starts such containers as
- * soon as the node can assign addresses. See docs/internals/decisions/processes.md#boot.
+ * soon as the node can assign addresses.
  *
  * Invariant: it starts only containers that have a restart policy and whose last start failed because of Heddle. The
  * engine's record of that failure is the only state, so it survives a restart of the agent.

@@ -3,7 +3,7 @@
  * entries, and the elected server reports the notices as Events, so both must get the same result.
  *
  * Always holds: two namespaces share a name only if both ask for it; an invalid annotation is ignored and reported; no
- * annotation yields a name or metadata key that Heddle trusts (docs/internals/decisions/runtimes.md#services-of-kubernetes).
+ * annotation yields a name or metadata key that Heddle trusts.
  */
 import { printable } from "../../../base/files/index.ts";
 import { type TenantNames, tenantOfName } from "../../../base/tenancy/index.ts";

@@ -1,5 +1,6 @@
 /**
- * The network namespace in which a gateway ends the tunnels of its peers (docs/internals/decisions/packets.md#peers).
+ * The network namespace in which a gateway ends the tunnels of its peers.
+ * A reload of the host's firewall cannot open it.
  *
  *   peer ── UDP ──▶ socket on the host · WireGuard link ── filter ── veth ──▶ `hdpeers` on the host
  *

@@ -2,7 +2,7 @@
  * Tells another file with the same `set` from a new version of the set's own file. Pure.
  *
  * Only the content decides. The path, the host and the token all change between the runs of one pipeline, and two teams
- * may share them (docs/internals/decisions/api.md#sets).
+ * may share them.
  */
 import { defaultPolicyNetwork } from "../../../policy/index.ts";
 import type { SetMember } from "./member.ts";

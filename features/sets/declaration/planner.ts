@@ -1,6 +1,6 @@
 /**
  * Compares the members of a set with the fabric, and writes the difference. It takes no lock and stores no set; the
- * caller does both (docs/internals/decisions/api.md#sets).
+ * caller does both.
  *
  * Invariants:
  * - Nothing about a member is returned before the token's right on it was checked.

@@ -1,6 +1,6 @@
 /**
- * Builds the plugin binary from shim.c and the settings of an installation. docs/internals/decisions/runtimes.md#cni-shim explains
- * why it is no script and no Node program.
+ * Builds the plugin binary from shim.c and the settings of an installation. Starting Node for each call would be too slow, and
+ * minimal images have no program with which a script could use a Unix socket. A C library would make the binary 766 KiB instead of 3.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import { endpointLimits } from "../../endpoint/options.ts";

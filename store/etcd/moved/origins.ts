@@ -1,5 +1,5 @@
 /**
- * The revisions and lease ids that a moved store had in SQLite (docs/internals/decisions/store.md#move-to-etcd). etcd cannot
+ * The revisions and lease ids that a moved store had in SQLite. etcd cannot
  * set either, so the move stores them in records beside the data, which never change afterwards. Pure.
  *
  * Always holds: a key was created in etcd by the same transaction as the last record that names it. The last record, the

@@ -1,6 +1,6 @@
 /**
  * Decides the next step of the cluster from one view of it. The functions are pure; `cluster-client.ts` takes a step
- * under the cluster's lock, after it has decided again on a new view (docs/internals/decisions/servers.md#supervised-etcd).
+ * under the cluster's lock, after it has decided again on a new view (docs/internals/invariants.md#supervised-etcd).
  *
  * Always holds:
  * - No step leaves the answering voters without a majority.

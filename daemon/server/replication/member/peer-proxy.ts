@@ -1,6 +1,6 @@
 /**
  * Lets the local etcd reach members at other addresses than those in its data. etcd changes an address only with a quorum,
- * so a cluster whose members have all moved would otherwise need a force (docs/internals/decisions/servers.md#one-address).
+ * so a cluster whose members have all moved would otherwise need a force.
  *
  * etcd connects to its peers through the proxy in HTTPS_PROXY (CONNECT, RFC 9110 section 9.3.6). TLS runs from member to
  * member, so the proxy gives other users of this host nothing that the network does not.

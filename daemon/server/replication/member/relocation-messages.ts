@@ -1,6 +1,6 @@
 /**
  * The messages between a server that does not reach another member and that member's server. They travel on the port for
- * agents, without a certificate (docs/internals/decisions/servers.md#changed-public-addresses).
+ * agents, without a certificate.
  *
  * - A MAC with the key of etcd's authority shows that question and answer come from servers of this cluster.
  * - A removed server keeps that key, so a claim to an address also has a signature by the member's own key.

@@ -1,6 +1,6 @@
 /**
  * The two addresses of a server, and the choice between them. etcd knows one address per member, which is the public one
- * from a join or a move on (docs/internals/decisions/servers.md#public-addresses).
+ * from a join or a move on (docs/internals/invariants.md#addresses-of-servers).
  *
  * Always holds: a private address of a public member is tried only on a link of this host, and used only after the machine
  * there has proved its identity. Two sites may have the same private addresses.

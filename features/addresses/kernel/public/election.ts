@@ -1,5 +1,5 @@
 /**
- * One node's part in the election for one public address on one LAN (docs/internals/decisions/packets.md#public-addresses).
+ * One node's part in the election for one public address on one LAN.
  * Pure: time and messages are parameters, and every method returns the actions to take.
  *
  * - A `standby` node waits while the holder's heartbeats arrive. It never takes the address from a holder that answers.

@@ -51,7 +51,7 @@ export function page(): string {
     `These commands can ask: ${linksTo(({ options }) => options.some(({ flag }) => flag === "--yes"))}.`,
     "## Environment and exit status",
     program.epilog.split("\n").at(-1) ?? "",
-    "[environment.md](environment.md) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
+    "[environment.md](../guides/configuration.md#environment-variables) lists the variables that commands read, such as `HEDDLE_TOKEN`.",
     `## ${connection.title}`,
     optionList(connection.options),
     `These commands do not have them: ${commands

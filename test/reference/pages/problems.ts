@@ -23,7 +23,7 @@ export function page(): string {
   return document("Problems", "`base/problems/codes/` and `features/*/declared.ts`", [
     "Each problem in the JSON of `heddle status` and `heddle status --fabric` has one of these codes. Programs should read the code, because the words of `summary` and `fix` can change. A later release may add codes.",
     'One cause is one problem: while a machine has a problem of the column "explained by", `heddle status --fabric` leaves out its consequence there.',
-    "The last column says what [`heddle tenant show`](status.md#problems-of-a-tenant) lists if a server or a node of the operator has the problem: the tenant's own entries that have it, or a fixed sentence if that node runs containers or services of the tenant. If the column is empty, the tenant sees nothing. A tenant sees the problems of its own machines in full.",
+    "The last column says what [`heddle tenant show`](../operations/monitoring.md#problems-of-a-tenant) lists if a server or a node of the operator has the problem: the tenant's own entries that have it, or a fixed sentence if that node runs containers or services of the tenant. If the column is empty, the tenant sees nothing. A tenant sees the problems of its own machines in full.",
     ...Object.entries(sections).flatMap(([file, title]) => {
       const codes = below(`base/problems/codes/${file}.ts`);
       return [`## ${title}`, codes[0]?.header.trim() ?? "", tableOf(codes)];

@@ -13,7 +13,7 @@ import type { Verdict } from "./verdicts.ts";
  * exist.
  */
 const storeKinds: readonly string[] = ["get", "put", "cas", "delete", "log", "session", "fenced write"];
-/** Time for a server to detect the loss . */
+/** Time for a server to detect the loss. */
 const knownMs = etcdLimits.silenceMaxMs + etcdLimits.connectTimeoutMs + etcdLimits.retryMaxMs;
 
 export function quorumVerdicts(

@@ -3,7 +3,7 @@
  *
  * A Lease records the id and the place of the store. It is not part of the manifest, so it survives `kubectl delete -f`.
  * The volume of an embedded store gets a node affinity, which is immutable and which the scheduler enforces. If the store
- * is replaced all the same, the servers start with a recovery (docs/internals/decisions/recovery.md#rebuilding-the-address-plan).
+ * is replaced all the same, the servers start with a recovery (docs/internals/invariants.md#recovery).
  *
  * Always holds: the recovery is stored before the Lease names the new store, so every step can be repeated after a crash.
  */
@@ -69,7 +69,7 @@ export function preparedText({ place, state }: PreparedStore): string {
     first: "is now the store of this cluster",
     same: "is the store of this cluster",
     replaced:
-      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/reference/kubernetes.md",
+      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/guides/kubernetes.md#restore-the-store",
   };
   return `the store at ${place} ${texts[state]}`;
 }
@@ -85,7 +85,7 @@ export async function prepareStore(options: StoreOptions): Promise<PreparedStore
   if (isEmbedded && hasGrown(lease) && (!existsSync(file) || readMarker(file)))
     throw new FabricError(
       "CLI_CONFLICT",
-      "prepare the store: this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes-servers.md",
+      "prepare the store: this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes.md#recovery",
     );
 
   const place = isEmbedded ? node : `${spec.split(":", 1)[0]}:${access.prefix}`;

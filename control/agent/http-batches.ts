@@ -40,12 +40,14 @@ export type HttpBatchesCall = ClientCall<HttpBatch, HttpBatch>;
 export interface BatchedRequest extends Omit<ForwardedRequest, "node"> {
   /** Lets the server encode a long list while it is sent. */
   readonly takesStream: boolean;
+  /** True for a blocking query. */
+  readonly mayWait: boolean;
   /** Its `signal` is read only when the answer is slow. */
   readonly client: { readonly signal?: AbortSignal | undefined };
 }
 
 export interface HttpBatchesOptions {
-  readonly call: HttpBatchesCall;
+  readonly call: Pick<HttpBatchesCall, "read" | "writeFrame" | "isCongested" | "cancel">;
   readonly node: string;
   readonly server: string;
   readonly timeoutMs: number;
@@ -82,8 +84,8 @@ export class HttpBatches {
     });
   }
 
-  get call(): HttpBatchesCall {
-    return this.#options.call;
+  get isDrained(): boolean {
+    return this.#open.size + this.#collecting === 0;
   }
 
   /** Ends the call once its requests are answered. The caller sends no further one. */
@@ -168,7 +170,7 @@ export class HttpBatches {
   }
 
   #endIfDrained(): void {
-    if (this.#isRetired && this.#open.size + this.#collecting === 0) this.call.cancel();
+    if (this.#isRetired && this.isDrained) this.#options.call.cancel();
   }
 
   #end(error: FabricError | undefined): void {

@@ -17,7 +17,8 @@ export interface CallsContext extends UnaryContext {
   readonly log: (method: UnaryName, error: unknown) => void;
 }
 
-export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
+/** Returns the service for batches, which also takes the links that carry them. */
+export function serveCalls(grpc: GrpcServer, context: CallsContext): HttpBatchService {
   const { calls, http: handle, log } = context;
   const works = unaryCalls(context);
   const serve = <Name extends UnaryName>(name: Name) => {
@@ -40,4 +41,5 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
   grpc.serve(controlService.httpStream, (call) =>
     detach("answer a forwarded HTTP request", serveHttpStream(http, batches, call)),
   );
+  return batches;
 }

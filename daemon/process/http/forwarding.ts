@@ -11,6 +11,7 @@ import {
   clientAddressHeader,
   isByteStream,
   isStreamed,
+  mayWait,
   RequestShares,
   secretOfRequest,
 } from "../../../api/index.ts";
@@ -35,7 +36,15 @@ export function forwardTo(client: ControlClient, ownToken = () => ""): ApiHandle
     const needsStream = upload !== undefined || isStreamed(request);
     const batched =
       !needsStream &&
-      client.http.inBatch({ method, target, headers, body, takesStream: wantsStream, client: request });
+      client.http.inBatch({
+        method,
+        target,
+        headers,
+        body,
+        takesStream: wantsStream,
+        mayWait: mayWait(target),
+        client: request,
+      });
     if (batched) return wantsStream ? batched : whole(await batched);
     const { signal } = request;
     if (needsStream || wantsStream)

@@ -25,6 +25,7 @@ const dig = need("bind9-dnsutils", "dig", "sends DNS queries");
 const iproute = need("iproute2", "ip", "creates network namespaces");
 const busybox = need("busybox-static", "busybox", "runs in containers");
 const iptables = need("iptables", "iptables", "loads Docker's packet filter rules");
+const strace = need("strace", "strace", "delays flushes, as a slow or stalled disk does");
 const dnsmasq = need("dnsmasq-base", "dnsmasq", "is an upstream DNS server, and a peer in benchmarks");
 const etcd = need("etcd-server", "etcd", "is a store for several servers");
 const ping = need("iputils-ping", "ping", "shows that containers reach each other");
@@ -106,7 +107,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("patroni", "patroni", "elects a primary through Consul while a site moves to Heddle"),
     need("python3-consul", "/usr/lib/python3/dist-packages/consul", "is Patroni's client for Consul"),
     postgresql,
-    need("strace", "strace", "delays the flushes of etcd, as a stalled disk does"),
+    strace,
     need("faketime", "faketime", "gives each host of a test its own wall clock"),
     need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
@@ -152,6 +153,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   ],
   bench: [
     nftables,
+    strace,
     netbase,
     curl,
     iproute,

@@ -107,7 +107,7 @@ const benches: Readonly<Record<string, Bench>> = {
   servers: {
     title: "three servers with TLS and ACLs, and the client at an agent",
     options: {
-      part: "idle,get_1,get_16,stale_get_16,health_1,health_16,put_1,put_16,lock,register,wake_1000",
+      part: "idle,get_1,get_16,consistent_1,consistent_16,stale_get_16,health_1,health_16,put_1,put_16,lock,register,wake_1000,slow_disk_put_1,slow_disk_put_16",
       rounds: "3",
     },
     measure: async (options) => (await import("./servers.ts")).measureServers(options),

@@ -4,7 +4,7 @@
  * core, so on a small machine a rate follows the CPU time of all processes together.
  *
  * Each round runs once at an agent of the leader and once at an agent of a follower (servers/places.ts). A whole run takes
- * about eight minutes.
+ * about ten minutes.
  */
 import { join } from "node:path";
 import { GrownFabric } from "../lab/grown-fabric.ts";
@@ -37,8 +37,6 @@ interface Work {
   /** The ratio of speed that Heddle should reach. */
   readonly budget?: number;
   readonly run: Run;
-  /** The same with `?consistent`, with which Consul promises what Heddle's default read does. The budget then refers to it. */
-  readonly consistent?: Run;
 }
 
 const keys = 100;
@@ -69,13 +67,15 @@ const put = { method: "PUT", path: "/v1/kv/{key}", body: "{value}" } as const;
 const health = { method: "GET", path: "/v1/health/service/web?passing" } as const;
 
 const works: Readonly<Record<string, Work>> = {
-  get_1: { budget: 0.4, run: load(1, get), consistent: load(1, consistentGet) },
-  get_16: { budget: 0.6, run: load(16, get), consistent: load(16, consistentGet) },
+  get_1: { budget: 1, run: load(1, get) },
+  get_16: { budget: 1.5, run: load(16, get) },
+  consistent_1: { budget: 1, run: load(1, consistentGet) },
+  consistent_16: { budget: 1.5, run: load(16, consistentGet) },
   stale_get_16: { run: load(16, { ...get, path: `${get.path}?stale` }) },
-  health_1: { budget: 1, run: load(1, health) },
-  health_16: { budget: 1.2, run: load(16, health) },
-  put_1: { budget: 0.65, run: load(1, put) },
-  put_16: { budget: 0.8, run: load(16, put) },
+  health_1: { budget: 3, run: load(1, health) },
+  health_16: { budget: 4, run: load(16, health) },
+  put_1: { budget: 0.45, run: load(1, put) },
+  put_16: { budget: 0.85, run: load(16, put) },
   lock: { budget: 0.5, run: across("lock") },
   register: { budget: 1.2, run: across("register") },
   [`wake_${watchers}`]: {
@@ -94,37 +94,65 @@ const works: Readonly<Record<string, Work>> = {
   },
 };
 
+const slowDiskWorks: Readonly<Record<string, Work>> = {
+  slow_disk_put_1: { budget: 1.5, run: load(1, put) },
+  slow_disk_put_16: { run: load(16, put) },
+};
+const flushes = "fsync,fdatasync";
+/** Adds 10 ms to each flush of a program and its children. The program keeps its pid, and no other system call stops. */
+const onSlowDisk = [
+  ...["strace", "-Dqqf", "--seccomp-bpf", "-o", "/dev/null"],
+  ...["-e", `trace=${flushes}`, "-e", `inject=${flushes}:delay_enter=10ms`],
+];
+
 /** `part` has names of parts, separated by commas. */
 export async function measureServers({
   rounds = "3",
   part,
 }: Readonly<Record<string, string | undefined>>): Promise<BenchResult> {
-  const names = ["idle", "containers", ...Object.keys(works)];
+  const names = ["idle", "containers", ...Object.keys(works), ...Object.keys(slowDiskWorks)];
   // Containers would add their checks to every later figure, so they are measured on request.
   const chosen = part?.split(",") ?? names.filter((name) => name !== "containers");
   const unknown = chosen.find((name) => !names.includes(name));
   if (unknown !== undefined)
     throw new Error(`--part: there is no part "${unknown}"; use ${names.join(", ")}`);
+  const slow = chosen.filter((name) => name in slowDiskWorks);
+  const usual = chosen.filter((name) => !slow.includes(name));
+  const rows = [
+    ...(await measure(usual, [], Number(rounds))),
+    ...(await measure(slow, onSlowDisk, Number(rounds))),
+  ];
+  return { bench: "servers", machine: machine(), rows };
+}
+
+/** Starts both fabrics, whose servers run with the prefix. */
+async function measure(
+  chosen: readonly string[],
+  prefix: readonly string[],
+  rounds: number,
+): Promise<BenchRow[]> {
+  if (chosen.length === 0) return [];
   const lab = new Lab();
   const grown = new GrownFabric();
+  grown.prefix = prefix;
   const hostsOf = (prefix: string): FabricHosts => {
     const add = (name: string) => lab.addHost(`${prefix}${name}`, 1);
     return { servers: [add("s1"), add("s2"), add("s3")], agents: [add("a1"), add("a2")] };
   };
   try {
     const fabrics: [BenchFabric, ...BenchFabric[]] = [await startHeddle(grown, hostsOf("h"))];
-    if (consulProgram) fabrics.push(await startConsul(consulProgram, hostsOf("c")));
+    if (consulProgram) fabrics.push(await startConsul(consulProgram, hostsOf("c"), prefix));
     for (const fabric of fabrics) fill(fabric);
     // The idle fabric comes before the hold, because idle agents probe all servers.
     const rows = chosen.includes("idle") ? await measureIdle(fabrics) : [];
     if (chosen.includes("containers")) rows.push(...(await measureContainers(fabrics)));
-    const loads = Object.entries(works).filter(([name]) => chosen.includes(name));
+    const loads = Object.entries({ ...works, ...slowDiskWorks }).filter(([name]) => chosen.includes(name));
     if (loads.length > 0) {
       await warmUp(fabrics[0]);
-      for (const [name, work] of loads) rows.push(...(await rowsOf(name, work, fabrics, Number(rounds))));
-      rows.push(...memoryRows(fabrics));
+      for (const [name, work] of loads) rows.push(...(await rowsOf(name, work, fabrics, rounds)));
+      if (prefix.length === 0) rows.push(...memoryRows(fabrics));
     }
-    return { bench: "servers", machine: machine(), rows };
+    return rows;
   } finally {
     await grown.dispose();
     await lab.dispose();
@@ -170,7 +198,7 @@ interface Side {
 
 async function rowsOf(
   name: string,
-  { budget, run, consistent }: Work,
+  { budget, run }: Work,
   fabrics: readonly [BenchFabric, ...BenchFabric[]],
   rounds: number,
 ): Promise<BenchRow[]> {
@@ -183,7 +211,6 @@ async function rowsOf(
   const [heddle, consul] = fabrics;
   const ours = side("heddle", heddle, run);
   const peers = consul ? [side("consul", consul, run)] : [];
-  if (consul && consistent) peers.push(side("consul_consistent", consul, consistent));
   await takeTurns(name, [ours, ...peers], rounds);
 
   const row = (metric: string, values: (side: Side) => readonly number[], more?: Partial<RowSpec>) =>

@@ -13,6 +13,8 @@ import { joinLine, launchServer } from "./start.ts";
 export class GrownFabric {
   /** The hosts that run another program than this release. */
   readonly programs = new Map<Host, string>();
+  /** Runs the servers that start from now on. */
+  prefix: readonly string[] = [];
   readonly #role: "up" | "server";
   readonly #listen: string | undefined;
   readonly #processes = new Map<Host, Background>();
@@ -70,7 +72,7 @@ export class GrownFabric {
     const process = launchServer(host, {
       role: this.#role,
       grpc: `${this.#listen ?? host.address}:8502`,
-      prefix: this.machine(host),
+      prefix: [...this.machine(host), ...this.prefix],
       program: this.programs.get(host),
       options: [...own, ...options],
     });

@@ -7,8 +7,12 @@ import { run, waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
 import { type BenchFabric, type FabricHosts, grantRights, httpPort } from "./fabric.ts";
 
-/** `program` is Consul 1.13 or later. */
-export async function startConsul(program: string, hosts: FabricHosts): Promise<BenchFabric> {
+/** `program` is Consul 1.13 or later. `prefix` runs the servers. */
+export async function startConsul(
+  program: string,
+  hosts: FabricHosts,
+  prefix: readonly string[] = [],
+): Promise<BenchFabric> {
   const [first] = hosts.servers;
   const certificates = first.confDir;
   for (const words of ["ca create", "cert create -server", "cert create -client"])
@@ -47,7 +51,7 @@ export async function startConsul(program: string, hosts: FabricHosts): Promise<
     };
     const file = join(host.confDir, "consul.json");
     writeFileSync(file, JSON.stringify(config));
-    return host.start([program, "agent", "-config-file", file]).pid;
+    return host.start([...(role === "server" ? prefix : []), program, "agent", "-config-file", file]).pid;
   };
 
   const servers = hosts.servers.map((host) => start(host, "server"));

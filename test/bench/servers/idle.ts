@@ -39,7 +39,7 @@ export async function measureIdle(fabrics: readonly [BenchFabric, ...BenchFabric
 }
 
 const budgets: Readonly<Record<string, Pick<RowSpec, "budget">>> = {
-  cpu_ms_per_s: { budget: 2 },
+  cpu_ms_per_s: { budget: 1.6 },
   disk_mib_per_h: { budget: 0.2 },
 };
 

@@ -143,6 +143,11 @@ export class ControlClient {
     return Math.max(this.#connection?.allowanceMs ?? 0, this.#connected ? 0 : this.#lastAllowanceMs);
   }
 
+  /** As in `state`, for callers that ask with each request. */
+  get welcome(): ServerWelcome | undefined {
+    return this.#welcome;
+  }
+
   get state(): ControlState {
     const lastContactAtMs = this.#connection?.lastContactAtMs || this.#lastContactAtMs;
     return {

@@ -66,7 +66,6 @@ export class Failover {
   /** Returns a handler that holds requests during a failover, and repeats the reads that the failover interrupted. */
   around(forward: ApiHandler): ApiHandler {
     return (request) => {
-      if (this.#servers.all().length < 2 && !this.#running) return forward(request);
       const send = () => forward(request);
       if (!isRepeatable(request)) return this.#running ? this.over(request.signal).then(send) : send();
       const repeat = (waitedMs: number) => forward(withRemainingWait(request, waitedMs));

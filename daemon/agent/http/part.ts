@@ -98,7 +98,7 @@ export const httpPart = agentPart({
               controlClientLimits,
               clock,
             ),
-            indexFloor: () => Number(client.state.welcome?.revision ?? 0),
+            indexFloor: () => Number(client.welcome?.revision ?? 0),
             ownToken,
             fabricStatus: status.fabricStatus,
           }),

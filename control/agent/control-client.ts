@@ -143,6 +143,11 @@ export class ControlClient {
     return Math.max(this.#connection?.allowanceMs ?? 0, this.#connected ? 0 : this.#lastAllowanceMs);
   }
 
+  /** As in `state`, for callers that ask with each request. */
+  get welcome(): ServerWelcome | undefined {
+    return this.#welcome;
+  }
+
   get state(): ControlState {
     const lastContactAtMs = this.#connection?.lastContactAtMs || this.#lastContactAtMs;
     return {
@@ -173,6 +178,11 @@ export class ControlClient {
    */
   subscribe(view: string): ViewHandle {
     return this.#views.open(view);
+  }
+
+  /** Makes room for the views that the policies of so many tenants can need. */
+  reserveViews(tenantCount: number): void {
+    this.#views.tenantCount = tenantCount;
   }
 
   /** Resolves when the server holds all current registrations. @throws CONTROL_UNAVAILABLE, the server's refusal */

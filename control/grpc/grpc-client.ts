@@ -7,7 +7,7 @@
  * immediately.
  *
  * The client of grpc-js is not used. An idle agent has 5 % of its memory to spare, and that client takes all of it: 2.0 of 40 MiB,
- * and 6 % of the heap (docs/internals/decisions/control.md#own-grpc).
+ * and 6 % of the heap.
  */
 
 import { type ClientHttp2Session, connect as connectHttp2, constants, type Http2Session } from "node:http2";
@@ -76,6 +76,16 @@ export class GrpcClient {
   /** True if new calls no longer use the connection of this call. */
   hasMovedFrom(call: { readonly session: Http2Session | undefined }): boolean {
     return call.session !== (this.#sessions.current ?? call.session);
+  }
+
+  /** Begins a connection for another protocol to the address that the first one has reached. */
+  async connectBeside(protocol: string): Promise<Socket | undefined> {
+    const { server, currentTls } = this.#options;
+    const tls = await currentTls?.().catch(() => undefined);
+    const place = { ...socketAddress(server), host: this.remoteAddress };
+    return (
+      tls && connectTls({ ...place, ...tls, servername: serverName, ALPNProtocols: [protocol] }).setNoDelay()
+    );
   }
 
   async #addSuccessor(): Promise<void> {

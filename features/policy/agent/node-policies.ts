@@ -39,7 +39,7 @@ export interface NodePoliciesOptions {
   readonly node: string;
   readonly kernel: Kernel;
   readonly clock: Clock;
-  readonly client: Pick<ControlClient, "subscribe" | "state">;
+  readonly client: Pick<ControlClient, "subscribe" | "reserveViews" | "state">;
   readonly fabric: ViewHandle;
   readonly dataplane: Dataplane;
   readonly labels: LabelSource;
@@ -100,7 +100,9 @@ export class NodePolicies {
     });
     this.#rollout = new PolicyRollout({
       clock,
-      prepare: (groups) => this.#members.prepare(groups),
+      members: this.#members,
+      // The update that follows each change reports a failure.
+      load: (change) => this.#filter.switchTo(change).catch(noop),
       onSwitch: () => this.#switched(),
     });
     this.#filter = new PolicyFilter({ kernel, clock, input: () => this.#input() });
@@ -260,8 +262,10 @@ export class NodePolicies {
     const endpoint =
       this.#rollout.isWaiting && this.#endpoints.list().find(({ ips }) => ips[0] === spec.addresses[0]);
     // A container that starts after its policy was applied must not be open meanwhile.
-    if (endpoint && this.#rollout.concerns(endpoint))
+    if (endpoint && this.#rollout.concerns(endpoint)) {
+      await this.#rollout.loaded(endpoint.network);
       await this.whenKnown(() => !this.#rollout.concerns(endpoint), policyChangeLimits.newContainerWaitMs);
+    }
     this.#listed = undefined;
     await this.#filter.admit(spec.addresses);
   }
@@ -387,10 +391,11 @@ export class NodePolicies {
 
   /** Publishes the memberships for the received policies and labels, and puts those into force as soon as possible. */
   #publish(): void {
-    const { peers, dataplane } = this.#options;
+    const { peers, dataplane, client } = this.#options;
     this.#endpoints.prune();
     const endpoints = this.#endpoints.list();
     const { view } = dataplane;
+    client.reserveViews(view.tenants.size);
     peers.set({ policies: this.#received.all, endpoints: [...endpoints, this.#endpoints.node()], view });
     const { hasClusterPolicies } = this.#endpoints;
     const state = { policies: this.#received, networks: view.networks, endpoints, hasClusterPolicies };

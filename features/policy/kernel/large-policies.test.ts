@@ -228,12 +228,40 @@ describe("in the kernel", () => {
     const open = among(expected([]), "a");
     const restricted = among(expected([fromWeb("b")]), "b");
     set([huge, fromWeb("b")]);
-    await filter.admit(ipsOf("b2"));
+    const large = filter.switchTo({ owners: new Set(["a"]), policies: [huge] });
+    const small = filter.switchTo({ owners: new Set([undefined]), policies: [fromWeb("b")] });
+    await Promise.all([small, filter.admit(ipsOf("b2"))]);
     const probed = rig.probe();
     expect([among(probed, "a"), among(probed, "b")]).toEqual([open, restricted]);
-    await filter.update();
+    await large;
     expect(filter.restricts("ingress", parseIp("10.1.0.1"))).toBe(true);
   }, 60_000);
+
+  test("a change of two owners switches in one transaction, also for a container that starts meanwhile", async () => {
+    // The restriction moves from the clients in `b` to the servers in `a`, and back.
+    const ofClients = writtenPolicy("b", "closed", { policyTypes: ["Egress"] });
+    await start([ofClients], without("b2"));
+    const states = [expected([ofClients]), expected([huge])];
+    const nftApply = kernel.nftApply.bind(kernel);
+    const probes: string[][] = [];
+    vi.spyOn(kernel, "nftApply").mockImplementation(async (script, options) => {
+      await nftApply(script, options);
+      probes.push(rig.probe());
+    });
+    const change = { owners: new Set(["a", undefined]), policies: [ofClients, huge] };
+    set([huge]);
+    const switched = filter.switchTo(change);
+    await filter.admit(ipsOf("b2"));
+    await switched;
+    const loading = probes.splice(0);
+    expect([loading.length > 4, loading.at(-1)]).toEqual([true, states[1]]);
+    // From the first pass until the switch, the new container is closed.
+    const earlier = states[0]?.filter((text) => !text.includes("b2"));
+    for (const probed of loading) expect([earlier, ...states]).toContainEqual(probed);
+    set([ofClients]);
+    await Promise.all([filter.switchTo(change), filter.update()]);
+    for (const probed of probes) expect(states).toContainEqual(probed);
+  }, 120_000);
 
   test("a container with a large policy is closed until it is loaded, and its neighbour starts before it", async () => {
     const policies = [{ ...huge, endpoints: writtenPolicy("a", "db", app("db")).endpoints }];
@@ -259,7 +287,9 @@ describe("in the kernel", () => {
   }
   const broken = { ...fromWeb("a", 81), name: "broken" };
 
-  test("a policy that nft refuses holds back only its owner's change and its own containers, until nft accepts it", async () => {
+  const allowingNothing = (policy: NetworkPolicy) => ({ ...policy, ingress: [] });
+
+  test("a policy that nft refuses allows nothing and fails only its own containers, until nft accepts it", async () => {
     await start([fromWeb("a")], without("a3"));
     const fault = breakPolicy();
     const policies = [broken, fromWeb("b")];
@@ -268,9 +298,7 @@ describe("in the kernel", () => {
     expect([own.status, other.status]).toEqual(["rejected", "fulfilled"]);
     await expect(filter.update()).rejects.toThrow("load policy a/broken");
     expect(filter.status.problem?.message).toMatch(/^load policy a\/broken: .*nft says/);
-    expect(rig.probe()).toEqual(
-      expected([fromWeb("a"), fromWeb("b")]).filter((text) => !text.includes("a3")),
-    );
+    expect(rig.probe()).toEqual(expected([allowingNothing(broken), fromWeb("b")]));
     expect(rig.inNode("nft list tables")).toBe("table inet heddle_policy\n");
     fault.mockRestore();
     await clock.advance(filterLimits.refusedPolicyRetryMs);
@@ -278,11 +306,18 @@ describe("in the kernel", () => {
     expect(rig.probe()).toEqual(expected(policies));
   }, 60_000);
 
-  test("a start with a refused policy closes its containers, and enforces the other policies", async () => {
+  test("the other policies of its owner are in force beside a refused one, from the start and after each change", async () => {
     breakPolicy();
-    await expect(start([broken, fromWeb("b")])).rejects.toThrow("a/broken");
-    expect(rig.probe()).toEqual(expected([fromWeb("b")]).filter((text) => !/a\d/.test(text)));
-  });
+    const ofDb = { ...broken, endpoints: writtenPolicy("a", "db", app("db")).endpoints };
+    const wide = admitting("a", "wide", { from: ofOutside });
+    await expect(start([ofDb, wide, fromWeb("a")])).rejects.toThrow("a/broken");
+    expect(rig.probe()).toEqual(expected([allowingNothing(ofDb), wide, fromWeb("a")]));
+    for (const others of [[fromWeb("a")], [huge], []]) {
+      set([ofDb, ...others]);
+      await expect(filter.update()).rejects.toThrow("a/broken");
+      expect(rig.probe()).toEqual(expected([allowingNothing(ofDb), ...others]));
+    }
+  }, 60_000);
 
   test("a policy whose peers cannot be followed fails no other container", async () => {
     await start([]);
@@ -294,7 +329,7 @@ describe("in the kernel", () => {
     };
     input = { ...input, remoteMembers };
     await filter.admit(ipsOf("b2"));
-    expect(rig.probe()).toEqual(expected([fromWeb("b")]));
+    expect(rig.probe()).toEqual(expected([allowingNothing(fromWeb("a")), fromWeb("b")]));
     expect(filter.status.problem?.message).toBe(
       "load policy a/web: subscribe: too many views; change or remove that policy",
     );

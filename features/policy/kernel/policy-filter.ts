@@ -1,6 +1,6 @@
 /**
  * Designs the packet filter of network policies at each change, and hands it to its keeper. Passes run one at a time,
- * and each is short: a large change takes many, and a policy that the kernel refuses is left out (filter-loading.ts).
+ * and each is short: a large change takes many (filter-loading.ts). A policy that the kernel refuses allows nothing (refused-policies.ts).
  *
  * Learned addresses are written between passes, in transactions of their own, so a DNS answer costs no design of the table.
  *
@@ -23,7 +23,7 @@ import { declared } from "../declared.ts";
 import { type FilterDesign, FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { EndpointSets } from "./endpoint-sets.ts";
-import type { FilterInput, LearnedAddress } from "./filter-input.ts";
+import type { FilterInput, JointChange, LearnedAddress } from "./filter-input.ts";
 import { filterTables } from "./filter-parts.ts";
 import { type Direction, type FilterTable, open, type PolicyRefusal } from "./filter-table.ts";
 import { LearnedSets, type Lifetimes, timedElements } from "./learned-sets.ts";
@@ -63,6 +63,8 @@ export class PolicyFilter {
   #applied: FilterDesign | undefined;
   /** Addresses of endpoints that wait in `admit`. */
   readonly #arriving = new Set<Ip>();
+  /** The changes that wait in `switchTo`. */
+  readonly #changes = new Set<JointChange>();
   readonly #refused = new Map<NetworkPolicy, FabricError>();
   #retrial: Timer | undefined;
   /** Set before `#applied`, because samples can arrive before the nft that starts them has ended. */
@@ -152,8 +154,7 @@ export class PolicyFilter {
    * @throws KERNEL_NFT_REFUSED, KERNEL_NFT_MISSING, KERNEL_NFT_TIMEOUT; it is tried again later
    */
   async update(): Promise<void> {
-    do await this.pass();
-    while (this.#applied?.isLoading && !this.#isStopped);
+    await this.#passWhile(({ isLoading }) => isLoading && !this.#isStopped);
     if (this.#refusal) throw this.#refusal;
   }
 
@@ -161,19 +162,28 @@ export class PolicyFilter {
   async admit(ips: readonly Ip[]): Promise<void> {
     for (const ip of ips) this.#arriving.add(ip);
     try {
-      for (;;) {
-        await this.pass();
-        const waiting = ips.find((ip) => this.#applied?.waiting.has(ip));
-        if (waiting === undefined) return;
-        const refusal = this.#applied?.waiting.get(waiting);
-        if (refusal) throw refusal;
-      }
+      await this.#passWhile(({ waiting }) => ips.some((ip) => waiting.has(ip)));
+      const refusal = ips.map((ip) => this.#applied?.failures.get(ip)).find(Boolean);
+      if (refusal) throw refusal;
     } finally {
       for (const ip of ips) this.#arriving.delete(ip);
     }
   }
 
-  /** Like `update`, but endpoints keep their previous rules while large or refused policies are missing. */
+  /**
+   * Resolves when the kernel has switched to a change, which it does in one transaction. Call it in the turn in which the
+   * input gets the change. @throws as `pass`; the next pass then writes the whole table at once
+   */
+  async switchTo(change: JointChange): Promise<void> {
+    this.#changes.add(change);
+    try {
+      await this.#passWhile(({ unfinished }) => unfinished.has(change) && !this.#isStopped);
+    } finally {
+      this.#changes.delete(change);
+    }
+  }
+
+  /** Like `update`, but endpoints keep their previous rules while large policies are missing. */
   pass(): Promise<void> {
     if (this.#next) return this.#next;
     const next = this.#running.then(() => {
@@ -196,7 +206,12 @@ export class PolicyFilter {
 
   /** Why an endpoint cannot get its rules. */
   get #refusal(): FabricError | undefined {
-    return this.#applied?.waiting.values().find(Boolean);
+    return this.#applied?.failures.values().next().value;
+  }
+
+  async #passWhile(isUnfinished: (applied: FilterDesign) => boolean): Promise<void> {
+    do await this.pass();
+    while (this.#applied && isUnfinished(this.#applied));
   }
 
   #chainOf(direction: Direction, ip: Ip): string {
@@ -312,6 +327,7 @@ export class PolicyFilter {
       loaded: this.#applied,
       isWhole: found !== undefined,
       arriving: this.#arriving,
+      changes: this.#changes,
       refused: this.#refused,
     };
     if (!found?.size) return this.#designer.design(input, facts);

@@ -7,13 +7,13 @@ import { componentsOf } from "../lab/local-api.ts";
 const lab = new DockerFabric(1);
 const host = lab.host(0);
 const engine = lab.engine(host);
-/** A few such containers take the place of thousands. An event repeats the labels, and has a limit of 256 KiB. */
-const labels = [1, 2].map((i) => `--label=filler${i}=${"x".repeat(120_000)}`);
+/** A few such containers take the place of thousands. Each of their events repeats the labels. */
+const labels = [1, 2, 3, 4, 5, 6].map((i) => `--label=filler${i}=${"x".repeat(120_000)}`);
 
 beforeAll(async () => {
   await lab.start();
   lab.createNetwork("demo");
-  for (let i = 0; i < 36; i++) engine.docker("create", "--network", "demo", ...labels, image, "/bin/true");
+  for (let i = 0; i < 12; i++) engine.docker("create", "--network", "demo", ...labels, image, "/bin/true");
   const list = ["curl", "-s", "--unix-socket", engine.socketPath, "http://docker/containers/json?all=1"];
   expect(host.run(list).length).toBeGreaterThan(8 * 2 ** 20);
 });

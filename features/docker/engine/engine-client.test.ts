@@ -27,7 +27,7 @@ beforeEach(async () => {
     else answer(request, response);
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
-  const limits = { requestTimeoutMs: 200, bodyBytesMax: 1000, eventBytesMax: 1000 };
+  const limits = { requestTimeoutMs: 200, bodyBytesMax: 1000 };
   clock = new ManualClock();
   client = new EngineClient({ socketPath, clock, limits });
 });

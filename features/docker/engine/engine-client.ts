@@ -262,7 +262,7 @@ export class EngineClient {
 
   async *#read(response: IncomingMessage, path: string, signal: AbortSignal): AsyncGenerator<EngineEvent> {
     const assertFits = (bytes: number) => {
-      if (bytes > this.#limits.eventBytesMax) throw eventTooLong(this.#limits.eventBytesMax);
+      if (bytes > this.#limits.bodyBytesMax) throw eventTooLong(this.#limits.bodyBytesMax);
     };
     try {
       for await (const line of linesOf(response, assertFits)) {

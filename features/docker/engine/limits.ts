@@ -4,12 +4,10 @@ export const engineLimits = {
   requestTimeoutMs: 5000,
   /** Maximum wait for the start of a container. */
   startTimeoutMs: 120_000,
-  /** Maximum size of an inspection, or of one entry of a list. */
+  /** Maximum size of an inspection, of one entry of a list, or of an event. Each has all labels of its container. */
   bodyBytesMax: 8 * 1024 * 1024,
   /** Maximum number of entries in a list of containers or networks. */
   listEntriesMax: 1_000_000,
-  /** One event with the labels of its container; after a larger one everything is read again. */
-  eventBytesMax: 256 * 1024,
   /** Maximum number of concurrent requests. */
   requestsMax: 8,
 };

@@ -149,6 +149,15 @@ const benches: Readonly<Record<string, Bench>> = {
     },
     measure: async ({ part }) => (await import("./scale.ts")).measureScale(part),
   },
+  growth: {
+    title: "the CPU time of one operation of each feature, at a usual size and at ten times that",
+    options: {
+      parts:
+        "checks,aliases,tenant_checks,addresses,instances,catalog,tokens,sessions,queries,tenants,peers,containers,federation,kubernetes,wireguard,bgp",
+      "profile-dir": "DIR",
+    },
+    measure: async (options) => (await import("./growth.ts")).measureGrowth(options),
+  },
   register: {
     title: "registration on one node until DNS of another answers",
     measure: async () => (await import("./register.ts")).measureRegister(),

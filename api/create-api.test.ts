@@ -37,7 +37,10 @@ describe("routing of requests", () => {
     const handle = api({
       agent: {
         services: () => state.services(),
+        service: (id) => state.service(id),
         checks: () => [],
+        check: () => undefined,
+        checksOf: () => [],
         onChange: () => () => undefined,
         registerService: async () => undefined,
         deregisterService: async () => undefined,

@@ -14,7 +14,7 @@ import type { AgentBackend } from "../agent/agent-backend.ts";
 
 type CheckOwner = Pick<CheckRecord, "id" | "serviceId">;
 
-export interface AgentView extends AgentBackend {
+export interface AgentView extends Omit<AgentBackend, "check"> {
   /** Whether lists have omitted entries since this view was created. */
   readonly hasFiltered: boolean;
   /** As in Consul, a request for one service is denied where a list would omit it. @throws REGISTRY_PERMISSION_DENIED */
@@ -30,9 +30,8 @@ export function openAgent(agent: AgentBackend): AgentView {
   return {
     ...agent,
     hasFiltered: false,
-    service: (id) => agent.services().find((one) => one.id === id),
-    statusesOf: ({ id }) => agent.checks().filter(({ serviceId }) => serviceId === "" || serviceId === id),
-    hasCheckToWrite: ({ id }) => agent.checks().some((one) => one.id === id),
+    statusesOf: ({ id }) => [...agent.checksOf(""), ...agent.checksOf(id)],
+    hasCheckToWrite: ({ id }) => agent.check(id) !== undefined,
   };
 }
 
@@ -45,12 +44,23 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
     hasFiltered ||= !isAllowed;
     return isAllowed;
   };
-  const assertRegisteredCheck = (id: string) => {
-    const registered = agent.checks().find((check) => check.id === id);
-    if (registered) rights.assertAll(subjectsOfCheck(registered, agent.services()), "write");
+  const seesCheck = ({ serviceName }: CheckRecord) =>
+    serviceName === "" ? sees("node", node) : sees("service", serviceName);
+  const assertCheck = (
+    check: CheckOwner & Pick<CheckRecord, "node">,
+    added: readonly ServiceRecord[] = [],
+  ) => {
+    rights.assertAll(
+      subjectsOfCheck(check, (id) => agent.service(id), added),
+      "write",
+    );
   };
-  const assertNewCheck = ({ id, serviceId }: CheckOwner, services = agent.services()) => {
-    rights.assertAll(subjectsOfCheck({ node, id, serviceId }, services), "write");
+  const assertRegisteredCheck = (id: string) => {
+    const registered = agent.check(id);
+    if (registered) assertCheck(registered);
+  };
+  const assertNewCheck = ({ id, serviceId }: CheckOwner, added: readonly ServiceRecord[] = []) => {
+    assertCheck({ node, id, serviceId }, added);
     assertRegisteredCheck(id);
   };
   return {
@@ -65,12 +75,8 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
     // No client gets the names of containers in a list, so leaving them out is not reported.
     services: () =>
       agent.services().filter(({ kind, name }) => kind !== containerNameKind && sees("service", name)),
-    checks: () =>
-      agent
-        .checks()
-        .filter(({ serviceName }) =>
-          serviceName === "" ? sees("node", node) : sees("service", serviceName),
-        ),
+    checks: () => agent.checks().filter(seesCheck),
+    checksOf: (serviceId) => agent.checksOf(serviceId).filter(seesCheck),
     statusesOf: open.statusesOf,
     hasCheckToWrite(check) {
       assertNewCheck(check);
@@ -83,7 +89,7 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
       rights.assertAll(subjectsOfService(definition, open.service(id)), "write");
       // Default ids of checks can be those of another service: `service:db:1` belongs to `db` or to `db:1`.
       const planned = planService(node, { name, id, checks }, defaultAgentLimits);
-      for (const { record } of planned.checks) assertNewCheck(record, [...agent.services(), planned.service]);
+      for (const { record } of planned.checks) assertNewCheck(record, [planned.service]);
       return agent.registerService(definition, options);
     },
     async deregisterService(id) {

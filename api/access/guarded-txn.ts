@@ -12,6 +12,7 @@ import {
   type RegistryReads,
   type Rights,
   type Subject,
+  serverService,
   serviceMaintenancePrefix,
   subjectsOfCheck,
   subjectsOfService,
@@ -117,7 +118,11 @@ function subjectsOf(
     case "check": {
       const record = { ...operation.record, node };
       const existing = registry.checkOfNode(node, record.id);
-      const services = registry.servicesOfNode(node);
+      // Only the list has the generated instance of a server.
+      const services = (id: string) =>
+        id === serverService
+          ? registry.servicesOfNode(node).find((each) => each.id === id)
+          : registry.serviceOfNode(node, id);
       if (!isPut(operation) && existing) return [...toRead, ...subjectsOfCheck(existing, services)];
       // A client deregisters a check again after its service, and a tenant has no right over the node.
       if (!isPut(operation) && rights.tenant !== undefined) return toRead;
@@ -125,7 +130,7 @@ function subjectsOf(
         other.kind === "service" && isPut(other) && nodeOf(other, registry) === node ? [other.record] : [],
       );
       const replaced = existing ? subjectsOfCheck(existing, services) : [];
-      return [...toRead, ...replaced, ...subjectsOfCheck(record, [...services, ...added])];
+      return [...toRead, ...replaced, ...subjectsOfCheck(record, services, added)];
     }
     default:
       return operation satisfies never;

@@ -62,8 +62,8 @@ export function tenantAgent(
   loadContainers?: () => Promise<ServiceContainers>,
 ): AgentBackend {
   const isAbsent = (name: string) => isAbsentFor(rights, name);
-  const service = (id: string) => agent.services().find((each) => each.id === id);
-  const check = (id: string) => agent.checks().find((each) => each.id === id);
+  const service = (id: string) => agent.service(id);
+  const check = (id: string) => agent.check(id);
   const readsAsSent = (name: string) => !rights.isConfined && rights.allows("service", name, "write");
   const shownName = ({ name, meta }: ServiceRecord) => {
     const plain = meta[tenantMeta.plainName];
@@ -181,29 +181,25 @@ export function tenantAgent(
     };
   };
 
+  const shownService = (each: ServiceRecord | undefined): ServiceRecord[] => {
+    if (!each || isAbsent(each.name)) return [];
+    if (!(tenantMeta.record in each.meta)) return [each];
+    const sent = readsAsSent(each.name) && sentAddressOf(each);
+    return [{ ...each, ...sent, name: shownName(each), meta: withoutTenantMeta(each.meta) }];
+  };
+  const shownCheck = (each: CheckRecord | undefined): CheckRecord[] => {
+    if (!each || isAbsent(each.serviceName)) return [];
+    const owner = service(each.serviceId);
+    return [owner ? { ...each, serviceName: shownName(owner) } : each];
+  };
+
   return {
     ...agent,
-    services: () =>
-      agent.services().flatMap((each) => {
-        if (isAbsent(each.name)) return [];
-        return tenantMeta.record in each.meta
-          ? {
-              ...each,
-              ...(readsAsSent(each.name) && sentAddressOf(each)),
-              name: shownName(each),
-              meta: withoutTenantMeta(each.meta),
-            }
-          : each;
-      }),
-    checks() {
-      const names = new Map(agent.services().map((each) => [each.id, shownName(each)]));
-      return agent
-        .checks()
-        .filter(({ serviceName }) => !isAbsent(serviceName))
-        .map(
-          (each): CheckRecord => ({ ...each, serviceName: names.get(each.serviceId) ?? each.serviceName }),
-        );
-    },
+    services: () => agent.services().flatMap(shownService),
+    service: (id) => shownService(service(id))[0],
+    checks: () => agent.checks().flatMap(shownCheck),
+    check: (id) => shownCheck(check(id))[0],
+    checksOf: (serviceId) => agent.checksOf(serviceId).flatMap(shownCheck),
     async registerService(sent, options) {
       const { name, id = name } = sent;
       const containers = await loadContainers?.();

@@ -21,7 +21,11 @@ interface RegisterOptions {
 
 export interface AgentBackend {
   services(): readonly ServiceRecord[];
+  service(id: string): ServiceRecord | undefined;
   checks(): readonly CheckRecord[];
+  check(id: string): CheckRecord | undefined;
+  /** Returns the checks of a service, or for "" those of the node. */
+  checksOf(serviceId: string): readonly CheckRecord[];
   /** Calls the listener after each change of a service or a check. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /** @throws REGISTRY_INVALID, REGISTRY_LIMIT, and the errors of the node's health checks */

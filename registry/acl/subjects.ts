@@ -60,17 +60,19 @@ export function subjectsOfService(
 /**
  * Returns the owners of a check: its service, or else its node. The id of a maintenance check names an owner too, because
  * a check with that id prevents the real one.
- * @param services those of the check's node
+ * @param registered finds a service of the check's node
+ * @param added the services that the same request registers there
  */
 export function subjectsOfCheck(
   { node, id, serviceId }: Pick<CheckRecord, "node" | "id" | "serviceId">,
-  services: readonly Pick<ServiceRecord, "id" | "name">[],
+  registered: (id: string) => Pick<ServiceRecord, "name"> | undefined,
+  added: readonly Pick<ServiceRecord, "id" | "name">[] = [],
 ): Subject[] {
   const ownerIds = [serviceId];
   if (id === nodeMaintenanceCheck) ownerIds.push("");
   if (id.startsWith(serviceMaintenancePrefix)) ownerIds.push(id.slice(serviceMaintenancePrefix.length));
   return ownerIds.flatMap((ownerId): Subject[] => {
-    const owners = services.filter((service) => service.id === ownerId);
+    const owners = [registered(ownerId) ?? [], added.filter((service) => service.id === ownerId)].flat();
     if (owners.length === 0) return [{ resource: "node", name: node }];
     return owners.map(({ name }) => ({ resource: "service", name }));
   });

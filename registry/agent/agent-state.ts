@@ -64,6 +64,11 @@ export interface AgentStateOptions {
 /** Returns the tenant whose share of the node's limits a service uses. */
 type TenantOf = (service: ServiceRecord) => string | undefined;
 
+type TenantUse = { readonly tenant: string } & Pick<
+  AgentLimits,
+  "servicesMax" | "checksMax" | "registeredBytesMax"
+>;
+
 /** Fits into one transaction of the store. */
 const checksPerWriteMax = 64;
 
@@ -74,6 +79,8 @@ export class AgentState {
   readonly #queue = writeQueue();
   readonly #services = new Map<string, ServiceRecord>();
   readonly #checks = new Map<string, RegisteredCheck>();
+  /** The IDs of each service's checks; "" stands for the node. */
+  readonly #checkIds = new Map<string, Set<string>>();
   readonly #listeners = new Listeners<[delta: AgentDelta]>();
   readonly #onJournalError: (error: unknown) => void;
   readonly #clock: Clock;
@@ -94,7 +101,7 @@ export class AgentState {
     for (const check of checks) {
       const { record } = check;
       if (record.serviceId !== "" && !state.#services.has(record.serviceId)) state.#orphans.push(check);
-      else state.#checks.set(record.id, { ...check, record: { ...record, node: options.node } });
+      else state.#putCheck({ ...check, record: { ...record, node: options.node } });
     }
     state.#bytes = registeredBytes({ services: state.services(), checks: state.checks() });
     return state;
@@ -131,6 +138,11 @@ export class AgentState {
 
   check(id: string): RegisteredCheck | undefined {
     return this.#checks.get(id);
+  }
+
+  /** Returns the checks of a service, or for "" those of the node. */
+  checksOf(serviceId: string): readonly RegisteredCheck[] {
+    return [...(this.#checkIds.get(serviceId) ?? [])].flatMap((id) => this.#checks.get(id) ?? []);
   }
 
   /** Calls the listener for every later change, in order. Returns a function that unsubscribes. */
@@ -171,7 +183,7 @@ export class AgentState {
       const { service } = planned;
       const checks = planned.checks.map((check) => this.#keepStatus(check));
       const listed = new Set(checks.map(({ record }) => record.id));
-      const others = this.#checksOf(service.id).filter(({ record }) => !listed.has(record.id));
+      const others = this.checksOf(service.id).filter(({ record }) => !listed.has(record.id));
       const replaced = replaceChecks ? others.map(({ record }) => record.id) : [];
       const removedChecks = [...replaced, ...this.#orphansOf(service.id).filter((id) => !listed.has(id))];
       // Remaining checks get the service's new name and tags.
@@ -191,7 +203,7 @@ export class AgentState {
     await this.#queue.run("", async () => {
       if (!this.#services.has(id) && !this.unusable.services.has(id))
         throw notFound("REGISTRY_SERVICE_NOT_FOUND", "deregister service", id);
-      const removedChecks = [...this.#checksOf(id).map(({ record }) => record.id), ...this.#orphansOf(id)];
+      const removedChecks = [...this.checksOf(id).map(({ record }) => record.id), ...this.#orphansOf(id)];
       await this.#commit({ removedServices: [id], removedChecks }, []);
     });
   }
@@ -206,7 +218,7 @@ export class AgentState {
         throw notFound("REGISTRY_SERVICE_NOT_FOUND", "register check", serviceId);
       assertNotReserved("add a check to service", serviceId);
       const check = this.#keepStatus(planCheck(this.node, definition, service, this.#limits));
-      const others = this.#checksOf(serviceId).filter(({ record }) => record.id !== check.record.id);
+      const others = this.checksOf(serviceId).filter(({ record }) => record.id !== check.record.id);
       if (service && others.length >= this.#limits.checksPerServiceMax)
         throw full(
           `register check "${check.record.id}"`,
@@ -308,10 +320,10 @@ export class AgentState {
   #apply(change: JournalChange, started: readonly RegisteredCheck[]): void {
     const { services = [], checks = [], removedServices = [], removedChecks = [] } = change;
     this.#bytes += registeredBytes(change) - registeredBytes(this.#before(change));
-    for (const id of removedChecks) this.#checks.delete(id);
+    for (const id of removedChecks) this.#deleteCheck(id);
     for (const id of removedServices) this.#services.delete(id);
     for (const service of services) this.#services.set(service.id, service);
-    for (const check of checks) this.#checks.set(check.record.id, check);
+    for (const check of checks) this.#putCheck(check);
     this.#revision++;
     const records = checks.map(({ record }) => record);
     const sync = { full: false, services, checks: records, removedServices, removedChecks };
@@ -331,8 +343,18 @@ export class AgentState {
     return { ...timed, record: { ...check.record, status, output } };
   }
 
-  #checksOf(serviceId: string): RegisteredCheck[] {
-    return this.checks().filter(({ record }) => record.serviceId === serviceId);
+  /** A check never moves to another service (`checkConflict`). */
+  #putCheck(check: RegisteredCheck): void {
+    const { id, serviceId } = check.record;
+    this.#checks.set(id, check);
+    this.#checkIds.getOrInsertComputed(serviceId, () => new Set()).add(id);
+  }
+
+  #deleteCheck(id: string): void {
+    const { serviceId = "" } = this.#checks.get(id)?.record ?? {};
+    const ids = this.#checkIds.get(serviceId);
+    this.#checks.delete(id);
+    if (ids?.delete(id) && ids.size === 0) this.#checkIds.delete(serviceId);
   }
 
   #orphansOf(serviceId: string): string[] {
@@ -343,7 +365,8 @@ export class AgentState {
   /** A node above a limit can still make changes that add nothing. */
   #assertRoom(change: JournalChange, before: Required<JournalChange>): void {
     const { services = [], checks = [] } = change;
-    const own = this.#useOfTenant(services[0] ?? this.#services.get(checks[0]?.record.serviceId ?? ""));
+    const service = services[0] ?? this.#services.get(checks[0]?.record.serviceId ?? "");
+    let own: TenantUse | undefined;
     for (const [limit, used, added] of [
       ["servicesMax", this.#services.size, services.length - before.services.length],
       ["checksMax", this.#checks.size, checks.length - before.checks.length],
@@ -352,12 +375,14 @@ export class AgentState {
       if (added <= 0) continue;
       const max = this.#limits[limit];
       const share = Math.ceil(max * tenantShare);
+      // A tenant cannot use more than the whole node does.
+      if (used + added > share) own ??= this.#useOfTenant(service);
       if (own && own[limit] + added > share) throw shareUsed(own.tenant, limit, share);
       if (used + added > max) throw full("register with the agent", limit, max);
     }
   }
 
-  #useOfTenant(service: ServiceRecord | undefined) {
+  #useOfTenant(service: ServiceRecord | undefined): TenantUse | undefined {
     const tenantOf = this.#tenants();
     const tenant = service && tenantOf?.(service);
     if (!tenantOf || tenant === undefined) return undefined;

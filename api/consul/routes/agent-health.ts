@@ -24,7 +24,7 @@ const order: readonly Aggregated[] = ["passing", "warning", "critical", "mainten
 
 export function agentHealthRoutes(agentOf: (call: Call) => AgentView, self: SelfInfo): readonly Route[] {
   const stateOf = (agent: AgentView, service: ServiceRecord) => {
-    const checks = agent.checks().filter(({ serviceId }) => serviceId === "" || serviceId === service.id);
+    const checks = [...agent.checksOf(""), ...agent.checksOf(service.id)];
     return { service, checks, status: aggregated(agent.statusesOf(service)) };
   };
   const shown = ({ service, checks, status }: ReturnType<typeof stateOf>) => ({

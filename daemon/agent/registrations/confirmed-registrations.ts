@@ -24,8 +24,7 @@ export function confirmedRegistrations(
       const { id = definition.name } = definition;
       const previous = state.service(id);
       const checks = state
-        .checks()
-        .filter(({ record }) => record.serviceId === id)
+        .checksOf(id)
         .map(({ record: { name, status, output }, definition }) => ({ ...definition, name, status, output }));
       await backend.registerService(definition, options);
       const written = state.service(id);

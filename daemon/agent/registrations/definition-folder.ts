@@ -249,8 +249,10 @@ export class DefinitionFolder {
       definition.kind === "service"
         ? (definition.service.id ?? definition.service.name)
         : definition.serviceId;
-    for (const { id, serviceId } of registrations.checks())
-      if (serviceId !== owner && subjects.includes(`check ${id}`)) await registrations.deregisterCheck(id);
+    for (const subject of subjects) {
+      const check = subject.startsWith("check ") && registrations.check(subject.slice("check ".length));
+      if (check && check.serviceId !== owner) await registrations.deregisterCheck(check.id);
+    }
   }
 
   /** A service takes its checks with it. */
@@ -258,10 +260,8 @@ export class DefinitionFolder {
     const { registrations } = this.#options;
     const kind = subject.slice(0, subject.indexOf(" "));
     const id = subject.slice(subject.indexOf(" ") + 1);
-    if (kind === "service" && registrations.services().some((service) => service.id === id))
-      await registrations.deregisterService(id);
-    if (kind === "check" && registrations.checks().some((check) => check.id === id))
-      await registrations.deregisterCheck(id);
+    if (kind === "service" && registrations.service(id)) await registrations.deregisterService(id);
+    if (kind === "check" && registrations.check(id)) await registrations.deregisterCheck(id);
   }
 
   /** Logs the settings of a file once, and again when their names change. */

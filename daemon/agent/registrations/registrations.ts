@@ -217,7 +217,10 @@ function agentBackend(
     );
   return {
     services: () => state.services(),
+    service: (id) => state.service(id),
     checks: () => state.checks().map(({ record }) => record),
+    check: (id) => state.check(id)?.record,
+    checksOf: (serviceId) => state.checksOf(serviceId).map(({ record }) => record),
     onChange: (listener) => state.onChange(() => listener()),
     async registerService(definition, { replaceChecks, onFlawedCheck }) {
       for (const check of definition.checks ?? [])

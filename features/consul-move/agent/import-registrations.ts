@@ -121,7 +121,7 @@ export function planImport(
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
     else if (current?.meta[registrarMeta.source]) {
       // Registrator has registered it from the same labels.
-      const hasCheck = state.checks().some(({ record }) => record.serviceId === id);
+      const hasCheck = state.checksOf(id).length > 0;
       if (hasCheck || !checksOf.has(id)) services.same++;
       else
         plan.obstacles.push(

@@ -106,6 +106,7 @@ export {
   composeName,
   internalRecord,
   isInternal,
+  isReservedId,
   peerGroupOf,
   peerGroupService,
   projectMeta,

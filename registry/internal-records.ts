@@ -75,12 +75,16 @@ export function isInternal(service: Pick<ServiceRecord, "kind"> | undefined): bo
   return service?.kind === containerNameKind;
 }
 
+export function isReservedId(id: string): boolean {
+  return reservedId.test(id);
+}
+
 /** Returns why a client's service cannot have this name or ID; undefined if it can, and for an internal record. */
 export function reservedUse(service: Identity): string | undefined {
   if (isInternal(service)) return undefined;
   if (peerGroupName.test(service.name))
     return "its name is reserved for network policies; choose another name";
-  return reservedId.test(service.id)
+  return isReservedId(service.id)
     ? "its ID is reserved for Heddle's own records; choose another ID"
     : undefined;
 }
@@ -92,7 +96,7 @@ export function internalRefusal(action: string, id: string): string {
 
 /** @throws REGISTRY_INVALID if the ID is that of an internal record */
 export function assertNotReserved(action: string, id: string): void {
-  if (reservedId.test(id)) throw new FabricError("REGISTRY_INVALID", internalRefusal(action, id));
+  if (isReservedId(id)) throw new FabricError("REGISTRY_INVALID", internalRefusal(action, id));
 }
 
 /**

@@ -5,8 +5,11 @@
  * On a new connection, and every `antiEntropyMs`, both sides compare a digest; all registrations are sent only if it
  * differs. After a refusal everything is sent again, with increasing delays. A service that the server has left out is
  * sent again with every message, so each answer lists all such services.
+ *
+ * Cost: a change that names its records reads only those. Any other one compares all records.
  */
 import { backoffMs, type Clock, type Timer } from "../../base/clock/index.ts";
+import { guarded } from "../../base/defects/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { CheckRecord, ServiceRecord } from "../../registry/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
@@ -14,16 +17,22 @@ import type { RegistrationSet, Registrations, RegistrationsAck } from "../proto/
 import { canonicalJson, type RegistrationRecords, registrationDigest } from "../registration-digest.ts";
 import { decodeError } from "../wire-error.ts";
 
+export interface RecordIds {
+  readonly services: Iterable<string>;
+  readonly checks: Iterable<string>;
+}
+
 /** The agent's own registrations, backed by the agent state of `registry`. */
 export interface RegistrationSource {
-  registrations(): RegistrationRecords;
+  /** With `only`, which has IDs from `onChange`, the other records may be left out. */
+  registrations(only?: RecordIds): RegistrationRecords;
   /**
    * Called at the first connection. Nothing is sent until it resolves, because the server would delete the records that
    * the source has yet to derive from the server's data. Never rejects.
    */
   whenComplete?(): Promise<unknown>;
-  /** Notifies the listener after each change. Returns a function that unsubscribes. */
-  onChange(listener: () => void): () => void;
+  /** Notifies the listener after each change, if possible with the IDs of its records. Returns a function that unsubscribes. */
+  onChange(listener: (changed?: RecordIds) => void): () => void;
   /** Receives the result of each attempt to send them; undefined if the server has them. */
   onSynced?(failure: FabricError | undefined): void;
   /** Receives the services that the server has left out, by ID, with every answer. */
@@ -31,7 +40,7 @@ export interface RegistrationSource {
 }
 
 type Body = Registrations["body"];
-type Texts = ReadonlyMap<string, string>;
+type Texts = Map<string, string>;
 
 interface InFlight {
   readonly sequence: bigint;
@@ -56,8 +65,10 @@ export class RegistrationSync {
   readonly #stopListening: () => void;
   readonly #waiters = new Set<Waiter>();
   #send: ((sequence: bigint, body: Body) => void) | undefined;
-  /** State that the server has acknowledged; undefined when unknown. */
+  /** State that the server has after the message in flight; undefined when unknown. */
   #acked: Pick<InFlight, "services" | "checks"> | undefined;
+  /** The records that may differ from that state; undefined if any may. */
+  #changed: Record<keyof RecordIds, Set<string>> | undefined;
   #inFlight: InFlight | undefined;
   #sequence = 0n;
   #version = 1;
@@ -79,9 +90,15 @@ export class RegistrationSync {
     this.#random = options.random;
     this.#limits = options.limits;
     this.#onFailure = options.onFailure;
-    this.#stopListening = this.#source.onChange(() => {
+    const advance = guarded("sync registrations", () => this.#failures === 0 && this.#advance());
+    this.#stopListening = this.#source.onChange((changed) => {
       this.#version += 1;
-      if (this.#failures === 0) this.#advance();
+      if (!changed || !this.#acked) this.#changed = undefined;
+      for (const kind of ["services", "checks"] as const)
+        for (const id of changed?.[kind] ?? []) this.#changed?.[kind].add(id);
+      // Another listener may have caused this change, whose cause is then reported after it.
+      if (changed) queueMicrotask(advance);
+      else advance();
     });
   }
 
@@ -148,6 +165,7 @@ export class RegistrationSync {
     for (const [id, text] of Object.entries(ack.refused)) refused.set(id, refusalOf(text));
     this.#source.onRefused?.(refused);
     this.#acked = refused.size === 0 ? sent : withoutTexts(sent, refused);
+    if (refused.size > 0) this.#changed = undefined;
     this.#ackedVersion = sent.version;
     for (const waiter of this.#waiters) {
       if (waiter.version > sent.version) continue;
@@ -171,14 +189,19 @@ export class RegistrationSync {
     else if (this.#ackedVersion < this.#version || this.#waiters.size > 0) this.#sendDelta(this.#acked);
   }
 
+  #read(only?: RecordIds): RegistrationRecords {
+    this.#changed = { services: new Set(), checks: new Set() };
+    return this.#source.registrations(only);
+  }
+
   #probe(): void {
-    const records = this.#source.registrations();
+    const records = this.#read();
     this.#transmit("probe", textsOf(records), { case: "probe", value: registrationDigest(records) });
   }
 
   #sendFull(): void {
     if (!this.#send || this.#inFlight) return;
-    const texts = textsOf(this.#source.registrations());
+    const texts = textsOf(this.#read());
     this.#transmit("full", texts, {
       case: "full",
       value: {
@@ -192,15 +215,16 @@ export class RegistrationSync {
   }
 
   #sendDelta(acked: Pick<InFlight, "services" | "checks">): void {
-    const texts = textsOf(this.#source.registrations());
-    this.#transmit("delta", texts, {
+    const only = this.#changed;
+    const texts = textsOf(this.#read(only));
+    this.#transmit("delta", acked, {
       case: "delta",
       value: {
         $typeName: "heddle.control.v1.RegistrationSet",
-        services: changed(acked.services, texts.services),
-        checks: changed(acked.checks, texts.checks),
-        removedServices: removed(acked.services, texts.services),
-        removedChecks: removed(acked.checks, texts.checks),
+        services: putChanged(acked.services, texts.services),
+        checks: putChanged(acked.checks, texts.checks),
+        removedServices: deleteMissing(acked.services, texts.services, only?.services),
+        removedChecks: deleteMissing(acked.checks, texts.checks, only?.checks),
       },
     });
   }
@@ -214,7 +238,7 @@ export class RegistrationSync {
       return;
     }
     this.#sequence += 1n;
-    this.#inFlight = { sequence: this.#sequence, kind, ...texts, version: this.#version };
+    this.#inFlight = { ...texts, sequence: this.#sequence, kind, version: this.#version };
     this.#send?.(this.#sequence, body);
   }
 
@@ -294,10 +318,14 @@ function tooLarge(bytes: number, { registrationsMaxBytes: max }: ControlClientLi
   );
 }
 
-function changed(before: Texts, after: Texts): string[] {
-  return [...after].filter(([id, json]) => before.get(id) !== json).map(([, json]) => json);
+/** Returns the texts that were new to `known`. */
+function putChanged(known: Texts, current: Texts): string[] {
+  const changed = [...current].filter(([id, json]) => known.get(id) !== json);
+  for (const [id, json] of changed) known.set(id, json);
+  return changed.map(([, json]) => json);
 }
 
-function removed(before: Texts, after: Texts): string[] {
-  return [...before.keys()].filter((id) => !after.has(id));
+/** Returns the IDs that it has deleted from `known`. */
+function deleteMissing(known: Texts, current: Texts, among: Iterable<string> = known.keys()): string[] {
+  return [...among].filter((id) => !current.has(id) && known.delete(id));
 }

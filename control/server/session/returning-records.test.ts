@@ -1,6 +1,7 @@
 /** The records of a node that was down stay critical until its agent has synced them. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import { worstStatus } from "../../../registry/index.ts";
 import { check, service, TestFabric, type TestServer } from "../../../test/control/fabric.ts";
 import type { RegistrationRecords } from "../../registration-digest.ts";
@@ -29,9 +30,14 @@ const withInstances = (...ids: string[]): RegistrationRecords => ({ services: id
 /** Connects the agent of n1, which sends its registrations only after `sync`. */
 async function join(registrations: () => RegistrationRecords) {
   const complete = Promise.withResolvers<void>();
+  const changes = new Listeners();
   const { client } = fabric.agent([server.address], {
     node: fabric.identity("n1", "00000000-0000-4000-8000-000000000001"),
-    registrations: { registrations, onChange: () => () => undefined, whenComplete: () => complete.promise },
+    registrations: {
+      registrations,
+      onChange: (listener) => changes.add(listener),
+      whenComplete: () => complete.promise,
+    },
     limits: { registrationRetryMinMs: 60_000, registrationRetryMaxMs: 60_000 },
   });
   await vi.waitFor(() => expect(client.state.connected).toBe(true));
@@ -39,7 +45,7 @@ async function join(registrations: () => RegistrationRecords) {
     complete.resolve();
     return client.flushRegistrations();
   };
-  return { client, sync };
+  return { client, sync, changes };
 }
 
 async function goDownWith(records: RegistrationRecords) {
@@ -87,7 +93,7 @@ test.each([true, false])(
 
 test("a node that was down during its session waits for a sync only if one has failed", async () => {
   let records = withInstances("old");
-  const { client, sync } = await join(() => records);
+  const { client, sync, changes } = await join(() => records);
   await sync();
   const lapse = async () => {
     await server.writer.clearLive("n1");
@@ -97,6 +103,7 @@ test("a node that was down during its session waits for a sync only if one has f
   expect(healthy()).toEqual(["old"]);
   records = withInstances("new");
   vi.spyOn(server.writer, "syncNode").mockRejectedValueOnce(new FabricError("STORE_UNAVAILABLE", "stalled"));
+  changes.notify();
   await expect(client.flushRegistrations()).rejects.toThrow("stalled");
   await lapse();
   expect(healthy()).toEqual([]);

@@ -238,7 +238,8 @@ function withRecords(
 ): RegistrationSource {
   const own = registrationSource(state);
   return {
-    registrations: () => {
+    registrations: (only) => {
+      if (only) return own.registrations(only);
       const { services, checks } = own.registrations();
       return { services: [...services, ...hooks.flatMap((part) => [...(part.records?.() ?? [])])], checks };
     },

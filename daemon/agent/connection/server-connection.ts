@@ -16,7 +16,7 @@ import {
   trustView,
   type ViewHandle,
 } from "../../../control/index.ts";
-import type { AgentState } from "../../../registry/index.ts";
+import { type AgentState, isReservedId } from "../../../registry/index.ts";
 import type { Log } from "../../process/log.ts";
 
 /** Maximum time that the response to a registration waits for a server to receive it. */
@@ -37,8 +37,18 @@ export function hostsOfServers(
 
 export function registrationSource(state: AgentState): RegistrationSource {
   return {
-    registrations: () => ({ services: state.services(), checks: state.checks().map(({ record }) => record) }),
-    onChange: (listener) => state.onChange(listener),
+    registrations(only) {
+      const services = only ? [...only.services].flatMap((id) => state.service(id) ?? []) : state.services();
+      const checks = only ? [...only.checks].flatMap((id) => state.check(id) ?? []) : state.checks();
+      return { services, checks: checks.map(({ record }) => record) };
+    },
+    onChange: (listener) =>
+      state.onChange(({ sync }) => {
+        const services = [...sync.services.map(({ id }) => id), ...(sync.removedServices ?? [])];
+        const checks = [...sync.checks.map(({ id }) => id), ...(sync.removedChecks ?? [])];
+        // Parts derive their own records from the internal ones.
+        listener(services.some(isReservedId) ? undefined : { services, checks });
+      }),
   };
 }
 

@@ -1,5 +1,5 @@
 /** An agent's API and registrations, synced to a server with two tenants. */
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { createApi } from "../../../api/index.ts";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { systemClock as clock } from "../../../base/clock/index.ts";
@@ -118,6 +118,23 @@ test("a tenant registers a service in its pools, whose checks reach only those",
   const allowed = state.check("service:physics-db")?.definition.allowed ?? expect.unreachable();
   const reached = ["10.60.9.9", "10.61.0.5", "127.0.0.1"].filter((ip) => allowsTarget(allowed, ip, 80));
   expect(reached).toEqual(["10.60.9.9"]);
+});
+
+test("a request about one service or check lists no others, and finds none of another tenant", async () => {
+  const { register, agent, physics, genomics, state } = await open();
+  const lists = [vi.spyOn(state, "services"), vi.spyOn(state, "checks")];
+  await register(physics, { Name: "physics-first", Address: db.Address });
+  for (const list of lists) list.mockClear();
+  expect(await register(physics, { ...db, Check: ttl })).toBe("200");
+  for (const line of [
+    "PUT check/pass/service:physics-db",
+    "GET health/service/id/physics-db",
+    "PUT service/deregister/physics-db",
+  ]) {
+    expect(await agent(genomics, line), line).toMatch(/^404/);
+    expect(await agent(physics, line), line).toMatch(/^200/);
+  }
+  for (const list of lists) expect(list).not.toHaveBeenCalled();
 });
 
 test("a refusal says what would work, and changes nothing", async () => {

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ApiRequest } from "../../../api/index.ts";
 import type { AliasProbe, CheckStatus } from "../../../health/index.ts";
 import { AgentState } from "../../../registry/index.ts";
@@ -85,6 +85,18 @@ describe("an alias of its own node", () => {
     state.setStatus("of-db", "passing", "");
     state.setStatus("of-node", "passing", "");
     expect(reports.at(-1)).toBe("passing: All checks passing.");
+  });
+
+  test("is judged again only after a change of its own service or of the node", async () => {
+    const { state, follow } = await setUp();
+    for (const name of ["db", "web"])
+      await state.registerService({ name, checks: [{ id: name, probe: { kind: "none" } }] });
+    const [db] = ["db", "web"].map((service) => follow({ service }));
+    const read = vi.spyOn(state, "checksOf");
+    state.setStatus("web", "passing", "");
+    expect(read.mock.calls.flat()).toEqual(["", "web"]);
+    await state.deregisterCheck("db");
+    expect(db?.reports.at(-1)).toBe("passing: No checks found.");
   });
 
   test("sends no updates after it was stopped", async () => {

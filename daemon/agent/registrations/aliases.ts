@@ -11,7 +11,7 @@ import { type ApiHandler, isByteStream } from "../../../api/index.ts";
 import { type Clock, pause, type Timer } from "../../../base/clock/index.ts";
 import { detach, guarded, isDefect, reportDefect } from "../../../base/defects/index.ts";
 import type { AliasSource } from "../../../health/index.ts";
-import { type AgentState, type CheckStatus, worstStatus } from "../../../registry/index.ts";
+import { type AgentDelta, type AgentState, type CheckStatus, worstStatus } from "../../../registry/index.ts";
 
 export interface AliasOptions {
   readonly node: string;
@@ -39,10 +39,10 @@ interface SeenCheck {
 }
 
 interface Seen {
-  /** By service, because every alias looks at each change. */
-  readonly checks: ReadonlyMap<string, readonly SeenCheck[]>;
+  /** By service. */
+  readonly checks: Pick<ReadonlyMap<string, readonly SeenCheck[]>, "get">;
   /** Undefined if the node is not in the catalog, or the agent's token may not read it. */
-  readonly serviceIds: ReadonlySet<string> | undefined;
+  readonly serviceIds: Pick<ReadonlySet<string>, "has"> | undefined;
 }
 
 function seenOf(checks: readonly SeenCheck[], serviceIds: readonly string[] | undefined): Seen {
@@ -97,7 +97,7 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
       report(verdict.status, verdict.output);
     };
     const isLocal = alias.node === undefined || alias.node.toLowerCase() === ownNode.toLowerCase();
-    if (isLocal) return followLocal({ update });
+    if (isLocal) return followLocal({ update }, alias.service ?? "");
     const node = alias.node?.toLowerCase() ?? "";
     if (remotes.size >= aliasNodesMax && !remotes.has(node)) {
       report("critical", `this agent already watches ${aliasNodesMax} other nodes; use fewer`);
@@ -111,45 +111,48 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
  * Returns the function that subscribes an alias to this node's checks. The report of an alias is itself a change of those
  * checks, so updates run in a loop and never inside each other.
  */
-function localFollowers(state: AgentState, clock: Clock): (follower: Follower) => () => void {
-  const followers = new Set<Follower>();
-  let unsubscribe: (() => void) | undefined;
-  let seen: Seen | undefined;
-  let isUpdating = false;
-  let changes = 0;
-  let later: Timer | undefined;
-  const update = (follower: Follower) => {
-    seen ??= seenOf(
-      state.checks().map(({ record }) => record),
-      state.services().map(({ id }) => id),
-    );
-    follower.update(seen);
+function localFollowers(
+  state: AgentState,
+  clock: Clock,
+): (follower: Follower, serviceId: string) => () => void {
+  const seen: Seen = {
+    checks: { get: (serviceId) => state.checksOf(serviceId).map(({ record }) => record) },
+    serviceIds: { has: (id) => state.service(id) !== undefined },
   };
-  const onChange = () => {
-    seen = undefined;
-    changes += 1;
+  /** By the service that they follow. */
+  const followers = new Map<string, Set<Follower>>();
+  let due = new Set<string>();
+  let unsubscribe: (() => void) | undefined;
+  let isUpdating = false;
+  let later: Timer | undefined;
+  const updateDue = () => {
     if (isUpdating) return;
     later?.cancel();
     isUpdating = true;
     try {
-      for (let round = 0; round < roundsMax; round++) {
-        const before = changes;
-        for (const follower of followers) update(follower);
-        if (changes === before) return;
+      for (let round = 0; round < roundsMax && due.size > 0; round++) {
+        const serviceIds = due.has("") ? [...followers.keys()] : due;
+        due = new Set();
+        for (const id of serviceIds) for (const follower of followers.get(id) ?? []) follower.update(seen);
       }
-      later = clock.setTimer(nextRoundsMs, guarded("update alias checks", onChange));
+      if (due.size > 0) later = clock.setTimer(nextRoundsMs, guarded("update alias checks", updateDue));
     } finally {
       isUpdating = false;
     }
   };
-  return (follower) => {
+  const onChange = ({ sync: { services, checks, removedServices = [], removedChecks = [] } }: AgentDelta) => {
+    for (const id of [...services.map((each) => each.id), ...removedServices]) due.add(id);
+    for (const { serviceId } of checks) due.add(serviceId);
+    // A removed check no longer tells its service.
+    if (removedChecks.length > 0) due.add("");
+    updateDue();
+  };
+  return (follower, serviceId) => {
     unsubscribe ??= state.onChange(onChange);
-    followers.add(follower);
-    // The registration of the alias may not have reached `onChange` yet.
-    seen = undefined;
-    update(follower);
+    const ofService = followers.getOrInsertComputed(serviceId, () => new Set()).add(follower);
+    follower.update(seen);
     return () => {
-      followers.delete(follower);
+      if (ofService.delete(follower) && ofService.size === 0) followers.delete(serviceId);
       if (followers.size > 0) return;
       later?.cancel();
       unsubscribe?.();

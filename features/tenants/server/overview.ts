@@ -29,7 +29,7 @@ import { type HoldingKind, readHoldings } from "./holdings.ts";
 import { nodeProblems, type ReportingNode, readNodes, reportedBy, usedNodes } from "./node-problems.ts";
 import { ownedBy, shownTo } from "./problem-filter.ts";
 import type { TenantSources } from "./sources.ts";
-import { countedTokens } from "./tokens.ts";
+import { isCountedToken } from "./tokens.ts";
 
 /** The share of a quota or a pool from which on a tenant is warned. */
 const warningShare = 0.8;
@@ -70,8 +70,12 @@ export async function overviewOf(
     const { name, createdAtMs } = record;
     const held = (matches: (kind: (typeof kinds)[number]) => boolean) =>
       kinds.find(matches)?.byTenant.get(name) ?? [];
+    const valid = held(({ title }) => title === "token")
+      .flatMap((holding) => registry.acl.tokens.get(holding.name) ?? [])
+      .filter((token) => isValidToken(token, registry.acl, clock));
+    const tokens = valid.length;
     const counted: Partial<Record<QuotaName, number>> = {
-      tokens: countedTokens(registry.acl, clock, name),
+      tokens: valid.filter(isCountedToken).length,
       keyBytes: registry.kvUse.bytesIn(name),
       publishedPorts: Math.max(
         0,
@@ -89,9 +93,6 @@ export async function overviewOf(
         },
       ]),
     ) as Tenant["quotas"];
-    const tokens = held(({ title }) => title === "token")
-      .flatMap((holding) => registry.acl.tokens.get(holding.name) ?? [])
-      .filter((token) => isValidToken(token, registry.acl, clock)).length;
     const networks = await Promise.all(
       held(({ title }) => title === "network").map(async (network) => ({
         name: network.name,

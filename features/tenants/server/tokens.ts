@@ -67,7 +67,12 @@ export class TenantTokens {
       };
       const isOfTeam = readOnly || creator !== undefined;
       const record = knownTenant(action, tenant, registry.acl.tenants);
-      assertQuota(action, record, "tokens", countedTokens(registry.acl, clock, tenant) + 1);
+      assertQuota(
+        action,
+        record,
+        "tokens",
+        validTokens(registry.acl, clock, tenant).filter(isCountedToken).length + 1,
+      );
       const expiresAtMs = Math.min(
         Math.ceil(clock.wallMs() + ttlMs),
         creator?.expiresAtMs ?? Number.POSITIVE_INFINITY,
@@ -153,8 +158,8 @@ export class TenantTokens {
 }
 
 /** Returns the use of the quota `tokens`. Tokens from logins do not count, so that a large job takes no token from its team. */
-export function countedTokens(acl: AclReads, clock: Clock, tenant: string): number {
-  return validTokens(acl, clock, tenant).filter(({ authMethod }) => authMethod === undefined).length;
+export function isCountedToken({ authMethod }: TokenEntry): boolean {
+  return authMethod === undefined;
 }
 
 function validTokens(acl: AclReads, clock: Clock, tenant: string | undefined): readonly TokenEntry[] {

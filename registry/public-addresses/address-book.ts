@@ -2,7 +2,7 @@
  * Claims and releases public addresses. Any server may do so at any time: each write compares the revisions of the
  * records that it changes, so no address gets two owners.
  *
- * Cost: a claim that changes nothing reads only the registry's memory.
+ * Cost: a claim of what the owner has already reads only its own records, in the registry's memory.
  */
 import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -12,18 +12,23 @@ import { shownName } from "../../base/text/index.ts";
 import { again, putRecord, RunningTime, retry, type Store, type Write } from "../../store/index.ts";
 import { underlayOf } from "../catalog/displacement.ts";
 import { publicAddressPrefix } from "../keys.ts";
+import type { NodeRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { contention } from "../transaction.ts";
 import { publicAddressHoldMs, reservedAddresses, tenantOfOwner, withTenants } from "./holds.ts";
 import type { PublicWish } from "./plan-claim.ts";
 import type { PublicFacts } from "./public-facts.ts";
 import { rangesId } from "./public-record.ts";
+import type { PublicReads } from "./public-state.ts";
 
 export interface PublicAddressBookOptions {
   readonly store: Store;
   readonly registry: Pick<RegistryReads, "publicAddresses" | "nodes" | "applied" | "tenancy">;
   readonly clock: Clock;
 }
+
+/** The registry returns the same list until a node changes. */
+const nodeAddresses = new WeakMap<readonly NodeRecord[], PublicFacts["nodes"]>();
 
 export class PublicAddressBook {
   readonly #options: PublicAddressBookOptions;
@@ -44,11 +49,19 @@ export class PublicAddressBook {
     return this.#refusals;
   }
 
-  facts(): PublicFacts {
+  facts(): PublicFacts & Pick<PublicReads, "ofOwner"> {
     const { registry } = this.#options;
-    const { ranges, records } = registry.publicAddresses;
-    const nodes = registry.nodes().flatMap((node) => underlayOf(node).map((ip) => [ip, node.name] as const));
-    return { ranges, records, nodes: new Map(nodes) };
+    const { publicAddresses: stored } = registry;
+    const nodes = nodeAddresses.getOrInsertComputed(
+      registry.nodes(),
+      (all) => new Map(all.flatMap((node) => underlayOf(node).map((ip) => [ip, node.name] as const))),
+    );
+    return {
+      ranges: stored.ranges,
+      records: stored.records,
+      nodes,
+      ofOwner: (owner) => stored.ofOwner(owner),
+    };
   }
 
   /** Returns the owners with this prefix that have an address or were refused one. */
@@ -72,7 +85,9 @@ export class PublicAddressBook {
   claim(owner: string, wish: PublicWish): Promise<readonly Ip[]> {
     return retry(contention(`give ${owner} a public address`), async () => {
       const { registry, clock } = this.#options;
-      const { planClaim } = await import("./plan-claim.ts");
+      const { grantedAlready, planClaim } = await import("./plan-claim.ts");
+      const kept = grantedAlready(wish, registry.publicAddresses.ofOwner(owner), this.facts());
+      if (kept && !this.#refusals.has(owner)) return kept;
       const hasEnded = await this.#endedHolds();
       const facts = {
         ...this.facts(),

@@ -1,6 +1,7 @@
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Family, type Ip, parseIp, parseIpRange } from "../../base/addr/index.ts";
-import { planClaim, publicAddressesMax } from "./plan-claim.ts";
+import { grantedAlready, planClaim, publicAddressesMax } from "./plan-claim.ts";
 import type { PublicRecord } from "./public-record.ts";
 
 function book(...ranges: readonly string[]) {
@@ -72,4 +73,27 @@ test("records never exceed the limit", () => {
   claim("0", []);
   expect(claim("a", [6]).addresses).toHaveLength(1);
   expect(facts.records.size).toBe(publicAddressesMax);
+});
+
+test("grantedAlready() recognises exactly the claims that are granted without a write", () => {
+  const step = fc.record({
+    owner: fc.constantFrom("a", "b"),
+    families: fc.shuffledSubarray<Family>([4, 6]),
+    wished: fc.subarray(["192.0.2.7", "192.0.2.8", "192.0.2.9", "2001:db8::1"]),
+    ranges: fc.constantFrom(["192.0.2.7-192.0.2.9", "2001:db8::1"], ["192.0.2.8"]),
+  });
+  fc.assert(
+    fc.property(fc.array(step), (steps) => {
+      const { facts, claim } = book();
+      for (const { owner, families, wished, ranges } of steps.flatMap((each) => [each, each])) {
+        facts.ranges = ranges.map(parseIpRange);
+        const held = [...facts.records].flatMap(([ip, each]) =>
+          each.owner === owner && each.releasedAtMs === undefined ? ip : [],
+        );
+        const kept = grantedAlready({ families, wished: wished.map((ip) => parseIp(ip)) }, held, facts);
+        const { addresses, writes, refusal } = claim(owner, families, ...wished);
+        expect(kept).toEqual(writes.size === 0 && !refusal ? addresses : undefined);
+      }
+    }),
+  );
 });

@@ -83,6 +83,21 @@ export function planClaim(
   return { addresses, refusal, writes: new Map(changed.map((ip) => [ip, records.get(ip)])) };
 }
 
+/** Returns the addresses if the owner's own are exactly those that `planClaim` would choose. It reads no other record. */
+export function grantedAlready(
+  wish: PublicWish,
+  held: readonly Ip[],
+  facts: PublicFacts,
+): readonly Ip[] | undefined {
+  const addresses = [...new Set(wish.families)].map((family) => {
+    const isOfFamily = (ip: Ip) => familyOf(ip) === family;
+    return wish.wished?.find(isOfFamily) ?? held.find(isOfFamily);
+  });
+  const isKept = (ip: Ip | undefined): ip is Ip =>
+    ip !== undefined && held.includes(ip) && isUsable(ip, facts);
+  return addresses.length === held.length && addresses.every(isKept) ? addresses : undefined;
+}
+
 function chooseWished(owner: string, ip: Ip, facts: PublicFacts & Holds): Choice {
   const record = facts.records.get(ip);
   const node = facts.nodes.get(ip);

@@ -17,6 +17,8 @@ export interface PublicReads {
   readonly ranges: readonly IpRange[];
   /** Includes released addresses. */
   readonly records: ReadonlyMap<Ip, PublicRecord>;
+  /** Returns the addresses that an owner holds, IPv4 first. */
+  ofOwner(owner: string): readonly Ip[];
   /** Returns the addresses of a service of the catalog, IPv4 first. */
   ofService(name: string): readonly Ip[];
   /** `id` is the last part of a key. Returns 0 without such a record. */
@@ -41,13 +43,17 @@ export class PublicState implements PublicReads {
   }
 
   ofService(name: string): readonly Ip[] {
+    return this.ofOwner(serviceOwner(name));
+  }
+
+  ofOwner(owner: string): readonly Ip[] {
     this.#byOwner ??= Map.groupBy(
       [...this.records]
         .flatMap(([ip, { releasedAtMs }]) => (releasedAtMs === undefined ? [ip] : []))
         .toSorted((a, b) => familyOf(a) - familyOf(b)),
       (ip) => this.records.get(ip)?.owner ?? "",
     );
-    return this.#byOwner.get(serviceOwner(name)) ?? noAddresses;
+    return this.#byOwner.get(owner) ?? noAddresses;
   }
 
   revisionOf(id: string): number {

@@ -16,7 +16,7 @@ import {
 import type { Watch } from "../../client/watch.ts";
 import type { Notice } from "../../services/catalog-entries.ts";
 import type { DutyContext } from "../duty.ts";
-import { type BalancedService, claimOrder, heldBy, isOurs, planClaim } from "./plan-load-balancer.ts";
+import { type BalancedService, claimOrder, isOurs, planClaim } from "./plan-load-balancer.ts";
 
 type Context = Pick<DutyContext, "cluster" | "client" | "publicAddresses" | "isDefaultLoadBalancer" | "log">;
 
@@ -28,7 +28,7 @@ export async function assignAddresses(
 ): Promise<{ readonly notices: readonly Notice[]; readonly errors: readonly unknown[] }> {
   const { cluster, publicAddresses: book, isDefaultLoadBalancer: isDefault } = context;
   const facts = book.facts();
-  const ours = oldestFirst(services.items.values())
+  const ours = oldestFirst(services.items.values().filter(({ loadBalancer }) => loadBalancer))
     .filter((service) => isOurs(service, addressOwner(cluster, service.key), facts, isDefault))
     .sort((a, b) => claimOrder(a) - claimOrder(b));
   const staying = new Set([...ours.map(({ key }) => key), ...services.unreadable.keys()]);
@@ -67,7 +67,7 @@ async function assign(context: Context, service: BalancedService, notices: Notic
     if (!isFabricError(error, "REGISTRY_PUBLIC_ADDRESS")) throw error;
     warn("AddressRefused", book.refusals.get(owner) ?? error);
   }
-  const held = heldBy(owner, book.facts());
+  const held = book.facts().ofOwner(owner);
   const addresses = service.families.flatMap((family) => held.filter((ip) => familyOf(ip) === family));
   if (addresses.length > 0)
     notices.push({
@@ -89,7 +89,7 @@ async function release(context: Context, key: string): Promise<void> {
   const { items } = (await client.request("GET", path)) as { readonly items: readonly unknown[] };
   const [service] = items.map(readService);
   const facts = book.facts();
-  const held = heldBy(owner, facts);
+  const held = facts.ofOwner(owner);
   if (service?.loadBalancer) {
     const listed = ingressAddresses(service.loadBalancer);
     const others = listed.filter((ip) => !held.includes(ip));

@@ -12,6 +12,7 @@ import {
 const facts = (owners: Record<string, string> = {}): PublicFacts => ({
   ranges: [parseIpRange("192.0.2.10-192.0.2.20")],
   records: new Map(Object.entries(owners).map(([ip, owner]) => [parseIp(ip), { owner }])),
+  ofOwner: (owner) => Object.keys(owners).flatMap((ip) => (owners[ip] === owner ? parseIp(ip) : [])),
 });
 const balancer = ({ spec, ...fields }: ServiceFields = {}) =>
   kubernetesService("shop/web", { ...fields, spec: { type: "LoadBalancer", ...spec } }) as BalancedService;

@@ -11,7 +11,7 @@ import { quoted } from "../../services/catalog-entries.ts";
 
 const wishAnnotation = `${annotationPrefix}load-balancer-ips`;
 
-export type PublicFacts = Pick<ReturnType<PublicAddressBook["facts"]>, "ranges" | "records">;
+export type PublicFacts = Pick<ReturnType<PublicAddressBook["facts"]>, "ranges" | "records" | "ofOwner">;
 export type BalancedService = KubernetesService & { readonly loadBalancer: LoadBalancer };
 
 export interface ClaimPlan {
@@ -43,7 +43,7 @@ export function claimOrder(service: BalancedService): number {
 
 export function planClaim(service: BalancedService, owner: string, facts: PublicFacts): ClaimPlan {
   const { loadBalancer } = service;
-  const held = heldBy(owner, facts);
+  const held = facts.ofOwner(owner);
   // After the store was lost, or after a migration from another controller, only the status knows the address.
   const adopted = ingressAddresses(loadBalancer).filter(
     (ip) => isFree(ip, facts) && !held.some((each) => familyOf(each) === familyOf(ip)),
@@ -62,12 +62,6 @@ export function planClaim(service: BalancedService, owner: string, facts: Public
   const families = loadBalancer.isSecondFamilyOptional && offered.length > 0 ? offered : service.families;
   // The first address of a family counts.
   return { wish: { families, wished: [...requested, ...adopted] } };
-}
-
-export function heldBy(owner: string, { records }: PublicFacts): readonly Ip[] {
-  return [...records].flatMap(([ip, record]) =>
-    record.owner === owner && record.releasedAtMs === undefined ? [ip] : [],
-  );
 }
 
 function requestOf({ annotations, loadBalancer }: BalancedService) {

@@ -55,20 +55,26 @@ const reservedMeta = /^(heddle-|consul-|kubernetes-|external-source$)/i;
 /** These settings only affect how clients find the service itself. */
 const openMeta = /^heddle-(subset|panic-threshold|flap-damping|failover|prefer|virtual(-sticky|-ports)?)$/;
 
+type Holders = Pick<ReadonlyMap<string, KubernetesService>, "get">;
 type Ignore = (annotation: string, why: string) => void;
 
-/** @param mayChooseAnyName false for a namespace whose names must end in `-NAMESPACE` */
+/**
+ * @param mayChooseAnyName false for a namespace whose names must end in `-NAMESPACE`
+ * @param isPlanned false for a Service that counts only as the holder of its name
+ */
 export function planCatalog(
   services: Iterable<KubernetesService>,
   mayChooseAnyName: (namespace: string) => boolean,
   tenants: TenantNames = new Set(),
+  isPlanned: (service: KubernetesService) => boolean = () => true,
 ): CatalogPlan {
   const entries: CatalogEntry[] = [];
   const notices: Notice[] = [];
-  const labelled = oldestFirst([...services].filter(({ sync }) => sync !== "false"));
+  const labelled = [...services].filter(({ sync }) => sync !== "false");
   // `a-b` in the namespace `c` and `a` in `b-c` have the same default name. The older Service keeps it.
-  const holders = new Map(labelled.toReversed().map((service) => [defaultName(service), service]));
-  for (const service of labelled) {
+  const claims = Map.groupBy(labelled, defaultName);
+  const holders: Holders = { get: (name) => oldestFirst(claims.get(name) ?? [])[0] };
+  for (const service of oldestFirst(labelled.filter(isPlanned))) {
     const warn = (reason: string, message: string) =>
       notices.push({ service, type: "Warning", reason, message });
     const ignore: Ignore = (annotation, why) => warn("InvalidAnnotation", `${annotation} is ignored: ${why}`);
@@ -88,7 +94,7 @@ function defaultName({ name, namespace }: KubernetesService): string {
 
 function chosenName(
   { annotations, namespace }: KubernetesService,
-  holders: ReadonlyMap<string, KubernetesService>,
+  holders: Holders,
   mayChooseAnyName: (namespace: string) => boolean,
   ignore: Ignore,
 ): string | undefined {
@@ -113,7 +119,7 @@ function chosenName(
 function whyNotSynced(
   service: KubernetesService,
   name: string,
-  holders: ReadonlyMap<string, KubernetesService>,
+  holders: Holders,
   tenants: TenantNames,
 ): string | undefined {
   if (service.sync !== "true") return `the label ${syncLabel} is ${quoted(service.sync)}; set it to "true"`;

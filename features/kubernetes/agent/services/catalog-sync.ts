@@ -134,12 +134,13 @@ export class CatalogSync {
     const isLabelled = endpoints.services.items.values().some(({ sync }) => sync === "true");
     const hasAcl = isLabelled && (await rights.own) !== allRights;
     if (!endpoints.synced || (hasAcl && !cluster.namespaces.synced)) return undefined;
+    const slices = endpoints.slices(goneAddresses());
     const { entries } = planCatalog(
       endpoints.services.items.values(),
       (namespace) => !hasAcl || cluster.namespaces.items.get(namespace)?.[anyNameLabel] === "true",
       this.#options.tenants?.(),
+      ({ key }) => slices.has(key),
     );
-    const slices = endpoints.slices(goneAddresses());
     const instances = entries.flatMap((entry) =>
       planInstances(cluster.name, entry, slices.get(entry.service.key) ?? []),
     );

@@ -3,6 +3,7 @@
  *
  * Cost: as for kube-proxy, every node receives all Services and EndpointSlices, because no selector finds the slices of a
  * LoadBalancer. Slices are watched only while a Service concerns Heddle, and only this node's endpoints are kept.
+ * A change of a slice starts work only if it has such an endpoint, or belongs to a LoadBalancer.
  */
 import type { Ip } from "../../../../base/addr/index.ts";
 import { type KubernetesService, watchServices } from "../../client/objects/service.ts";
@@ -34,11 +35,11 @@ export class ServiceEndpoints {
     return this.services.current && (this.#slices?.current ?? true);
   }
 
-  /** Returns the slices by Service, without the local endpoints whose container is gone. */
+  /** Returns the slices that concern this node by Service, without the local endpoints whose container is gone. */
   slices(isGone: (address: Ip) => boolean): ReadonlyMap<string, readonly EndpointSlice[]> {
     const running = (some: EndpointSlice["local"]) => some.filter(({ address }) => !isGone(address));
     const slices = [...(this.#slices?.items.values() ?? [])]
-      .filter(({ service }) => this.services.items.has(service))
+      .filter((slice) => this.#concernsNode(slice))
       .map((slice) => ({
         ...slice,
         local: running(slice.local),
@@ -52,6 +53,11 @@ export class ServiceEndpoints {
     this.#slices?.stop();
   }
 
+  #concernsNode(slice: EndpointSlice | undefined): boolean {
+    const service = slice && this.services.items.get(slice.service);
+    return service !== undefined && (service.loadBalancer !== undefined || slice?.local.length !== 0);
+  }
+
   #followServices(): void {
     const { client, node } = this.#cluster;
     const { items } = this.services;
@@ -60,11 +66,16 @@ export class ServiceEndpoints {
       this.#slices = undefined;
       return;
     }
+    let isListed = false;
     this.#slices ??= client.watch({
       path: slicesPath,
       labelSelector: serviceNameLabel,
       read: (object) => readSlice(object, node),
-      onChange: this.#onChange,
+      onChange: (changes) => {
+        const slices = changes.flatMap(({ before, after }) => [before, after]);
+        if (!isListed || slices.some((slice) => this.#concernsNode(slice))) this.#onChange();
+        isListed = true;
+      },
     });
   }
 }

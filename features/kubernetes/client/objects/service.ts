@@ -5,6 +5,7 @@
  */
 import * as z from "zod";
 import { type Family, type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
+import { compareText } from "../../../../base/text/index.ts";
 import type { KubernetesClient } from "../client.ts";
 import type { Watch } from "../watch.ts";
 import { readShape } from "./object.ts";
@@ -131,8 +132,7 @@ export function addressOwner(cluster: string, serviceKey: string): string {
 
 /** Returns the same order on every node. */
 export function oldestFirst(services: Iterable<KubernetesService>): KubernetesService[] {
-  const rank = ({ createdAt, key }: KubernetesService) => `${createdAt} ${key}`;
-  return [...services].sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
+  return [...services].sort((a, b) => compareText(a.createdAt, b.createdAt) || compareText(a.key, b.key));
 }
 
 export function ingressAddresses({ ingress }: LoadBalancer): readonly Ip[] {

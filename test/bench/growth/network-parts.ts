@@ -10,23 +10,26 @@ import { fieldOf, root, withUp } from "./up.ts";
 import type { Part } from "./workload.ts";
 
 export const peers: Part = (measure) =>
-  withUp(async ({ pid, command }) => {
-    command("network", "create", "office", "--pool", "10.92.0.0/16");
-    const add = (at: number | string) =>
-      root("POST heddle/peers", {
-        name: `p${at}`,
-        network: "office",
-        via: "up",
-        publicKey: newKeyPair().publicKey,
+  withUp(
+    async ({ pid, command }) => {
+      command("network", "create", "office", "--pool", "10.92.0.0/16");
+      const add = (at: number | string) =>
+        root("POST heddle/peers", {
+          name: `p${at}`,
+          network: "office",
+          via: "up",
+          publicKey: newKeyPair().publicKey,
+        });
+      await measure({
+        size: 10,
+        pids: [pid],
+        add,
+        single: { add: (round) => add(`new${round}`).then(() => root(`DELETE heddle/peers/pnew${round}`)) },
+        whole: { list: () => root("GET heddle/peers") },
       });
-    await measure({
-      size: 10,
-      pids: [pid],
-      add,
-      single: { add: (round) => add(`new${round}`).then(() => root(`DELETE heddle/peers/pnew${round}`)) },
-      whole: { list: () => root("GET heddle/peers") },
-    });
-  });
+    },
+    ["--wireguard-go"],
+  );
 
 /** Each container has sent a datagram to the first one, so it has a flow. */
 export const containers: Part = (measure) =>
@@ -87,7 +90,7 @@ export const federation: Part = (measure) =>
         );
         const add = async (at: number, Port = 80) => {
           const Service = { ID: `i${at}`, Service: `s${at >> 1}`, Port };
-          const body = JSON.stringify({ Node: `n${at % 50}`, Address: "192.0.2.9", Service });
+          const body = JSON.stringify({ Node: `n${at % 50}`, Address: "198.18.0.9", Service });
           const response = await fetch(`http://${http}/v1/catalog/register`, { method: "PUT", body });
           if ((await response.text()).trim() !== "true")
             throw new Error(`register in dc2: ${response.status}`);

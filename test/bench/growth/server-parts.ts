@@ -14,7 +14,7 @@ export const catalog: Part = (measure) =>
       await root("PUT catalog/register", { Node: `n${at}`, Address: "192.0.2.9", Service, Check });
       await root(`PUT kv/app/${at}`, { at });
     };
-    const commands = ["service ls", "node ls", "check ls", "kv export", "status --fabric"];
+    const commands = ["service ls", "node ls", "check ls", "kv export"];
     return measure({
       size: 150,
       pids: [pid, process.pid],
@@ -24,6 +24,7 @@ export const catalog: Part = (measure) =>
         ...Object.fromEntries(
           commands.map((line) => [line.replace(/\W+/, "_"), () => command(...line.split(" "))]),
         ),
+        fabric: () => root("GET heddle/status/fabric"),
         save: () => command("snapshot", "save", file),
         restore: () => command("snapshot", "restore", file, "--user-data", "--yes"),
       },

@@ -11,7 +11,7 @@ import type { Part } from "./workload.ts";
 
 export const peers: Part = (measure) =>
   withUp(
-    async ({ pid, command }) => {
+    async ({ pid, directory, command }) => {
       command("network", "create", "office", "--pool", "10.92.0.0/16");
       const add = (at: number | string) =>
         root("POST heddle/peers", {
@@ -27,6 +27,8 @@ export const peers: Part = (measure) =>
         single: { add: (round) => add(`new${round}`).then(() => root(`DELETE heddle/peers/pnew${round}`)) },
         whole: { list: () => root("GET heddle/peers") },
       });
+      // The gateway's namespace would outlive the agent.
+      command("down", "--purge", "--yes", "--data-dir", join(directory, "data"));
     },
     ["--wireguard-go"],
   );

@@ -74,7 +74,8 @@ export const containers: Part = (measure) =>
 /** `dc2` exports all its services. The CPU time is that of both datacenters. */
 export const federation: Part = (measure) =>
   withUp(({ pid, command }) => {
-    const [http, grpc] = ["127.0.0.1:9500", "127.0.0.1:9502"];
+    const http = "127.0.0.1:9500";
+    const grpc = "127.0.0.1:9502";
     return withDaemon(
       ["server", "--datacenter", "dc2", "--http", http, "--grpc", grpc],
       async (other, directory) => {

@@ -77,7 +77,10 @@ export class LinkedBatches {
   async #connect(batchesOn: BatchesOn): Promise<void> {
     const { connect, prefix, messageMaxBytes } = this.#options;
     const socket = await connect();
-    if (!socket || this.#isClosed || this.#open?.batches.isOver === false) return void socket?.destroy();
+    if (!socket || this.#isClosed || this.#open?.batches.isOver === false) {
+      socket?.destroy();
+      return;
+    }
     const onData = () => {
       this.#hasReceived = true;
       this.#probedAtMs = undefined;

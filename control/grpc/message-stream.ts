@@ -14,6 +14,8 @@ import type { Duplex } from "node:stream";
 import type { FabricError } from "../../base/errors/index.ts";
 import { encodeFrame, FrameReader } from "../../base/grpc/index.ts";
 
+type Carrier = Duplex & { readonly aborted?: boolean };
+
 /** Path and codecs of a method, under the names that grpc-js uses. */
 export interface Method<Request, Reply> {
   readonly path: string;
@@ -31,7 +33,7 @@ export interface MessageReader<In> {
   gone(error?: FabricError): void;
 }
 
-export abstract class MessageStream<In, Out, Stream extends Duplex & { readonly aborted?: boolean }> {
+export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
   protected readonly stream: Stream;
   /** No message is passed on, and none is sent, after this end has finished the call. */
   protected isOver = false;

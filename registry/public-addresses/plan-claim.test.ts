@@ -75,14 +75,14 @@ test("records never exceed the limit", () => {
   expect(facts.records.size).toBe(publicAddressesMax);
 });
 
-test("grantedAlready() recognises exactly the claims that are granted without a write", () => {
+test("grantedAlready() recognises exactly the claims that are granted without a write", async () => {
   const step = fc.record({
     owner: fc.constantFrom("a", "b"),
     families: fc.shuffledSubarray<Family>([4, 6]),
     wished: fc.subarray(["192.0.2.7", "192.0.2.8", "192.0.2.9", "2001:db8::1"]),
     ranges: fc.constantFrom(["192.0.2.7-192.0.2.9", "2001:db8::1"], ["192.0.2.8"]),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const { facts, claim } = book();
       for (const { owner, families, wished, ranges } of steps.flatMap((each) => [each, each])) {

@@ -100,10 +100,10 @@ const slowDiskWorks: Readonly<Record<string, Work>> = {
 };
 const flushes = "fsync,fdatasync";
 /** Adds 10 ms to each flush of a program and its children. The program keeps its pid, and no other system call stops. */
-const onSlowDisk = [
-  ...["strace", "-Dqqf", "--seccomp-bpf", "-o", "/dev/null"],
-  ...["-e", `trace=${flushes}`, "-e", `inject=${flushes}:delay_enter=10ms`],
-];
+const onSlowDisk =
+  `strace -Dqqf --seccomp-bpf -o /dev/null -e trace=${flushes} -e inject=${flushes}:delay_enter=10ms`.split(
+    " ",
+  );
 
 /** `part` has names of parts, separated by commas. */
 export async function measureServers({

@@ -65,7 +65,8 @@ export interface Confinement {
 export interface SessionContext {
   readonly server: string;
   readonly version: string;
-  readonly linkPrefix: string;
+  /** Absent if the server takes no links for batches. */
+  readonly linkPrefix?: string;
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
   /** Resolves when the reads of all servers see what this one has written. */

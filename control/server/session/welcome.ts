@@ -10,7 +10,7 @@ import { previousCapabilities } from "../../release/previous-release.ts";
 export interface WelcomingServer {
   readonly server: string;
   readonly version: string;
-  readonly linkPrefix: string;
+  readonly linkPrefix?: string;
   readonly registry: Pick<RegistryReads, "datacenter" | "index">;
   readonly store: Pick<Store, "id">;
   readonly limits: ControlServerLimits;
@@ -19,7 +19,7 @@ export interface WelcomingServer {
 }
 
 export function welcomeOf(
-  { server, version, linkPrefix, registry, store, limits, table }: WelcomingServer,
+  { server, version, linkPrefix = "", registry, store, limits, table }: WelcomingServer,
   { epoch, reclaimAfterMs, renewal }: NodeLease,
   ofHello: Pick<Welcome, "takenOver" | "unconfirmed">,
 ): Welcome {

@@ -132,6 +132,7 @@ describe("among the operator and two tenants", () => {
     writtenPolicy(network, app, {
       ingress: [{ from: [{ ...peer, podSelector: { matchLabels: { app } } }] }],
     });
+  const ofStage = (stage: string) => ({ namespaceSelector: { matchLabels: { stage } } });
   const op = admitting("op");
   const t1 = admitting("t1");
   const t2 = admitting("t2");
@@ -186,11 +187,34 @@ describe("among the operator and two tenants", () => {
   });
 
   test("new labels of a network are a change of all owners whose peers they change", () => {
-    const ofStage = (stage: string) => ({ namespaceSelector: { matchLabels: { stage } } });
     const policies = [admitting("op", "web", ofStage("prod")), admitting("t2", "web", ofStage("test"))];
     const { rollout, state, learn, switched } = start(...policies);
     learn();
     rollout.receive({ ...state, networks: networksWith("prod") });
     expect(switched()).toEqual([["op", "t1"]]);
+  });
+
+  test("a new policy does not admit a network by labels that it has lost", () => {
+    const { rollout, state, learn, inForce, switched } = start();
+    const forDev = admitting("op", "db", ofStage("dev"));
+    const networks = networksWith("prod");
+    rollout.receive({ ...state, policies: listed(t1) });
+    rollout.receive({ ...state, policies: listed(t1), networks });
+    rollout.receive({ ...state, policies: listed(t1, forDev), networks });
+    learn(forDev);
+    expect(inForce()).toEqual(new Set());
+    learn();
+    expect([inForce(), switched()]).toEqual([new Set([t1, forDev]), [["op", "t1"]]]);
+  });
+
+  test("a removed policy does not admit a network by labels that it gets later", () => {
+    const { rollout, state, learn, receive, switched } = start(admitting("op", "db", ofStage("prod")));
+    const networks = networksWith("prod");
+    const stage = () => rollout.view({ ...emptyFabricView, networks }).networks.get("t1")?.labels?.["stage"];
+    receive(op);
+    rollout.receive({ ...state, policies: listed(op), networks });
+    expect(stage()).toBe("dev");
+    learn();
+    expect([stage(), switched()]).toEqual(["prod", [["op", "t1"]]]);
   });
 });

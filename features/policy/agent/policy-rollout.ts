@@ -5,6 +5,7 @@
  *
  * Always holds:
  * - Waiting changes with a common owner are one change. Other changes do not wait for each other.
+ * - New labels of a network wait together with each policy, in force or received, whose peers they change.
  * - An owner's next change waits until the kernel has its previous one. A tenant that keeps editing a large policy therefore
  *   cannot hold up a change that it shares with others.
  *
@@ -29,6 +30,7 @@ import {
   changeBetween,
   heldBack,
   ownerOf,
+  ownersPerRelabelling,
   type PolicyState,
   podsOf,
   withLabels,
@@ -83,7 +85,8 @@ export class PolicyRollout {
     const before = this.#states ?? { received, enforced: received };
     const { policies } = this;
     const { owners } = changeBetween(before.received, received);
-    if (owners.size > 0) this.#await(owners);
+    if (owners.size > 0)
+      for (const each of [owners, ...ownersPerRelabelling(before.enforced, received)]) this.#await(each);
     this.#states = { received, enforced: heldBack(received, before.enforced, this.#heldOwners()) };
     const needing = this.isWaiting ? selectingPolicies(received) : [];
     const byOwner = Map.groupBy(needing, ({ network }) => ownerOf(received, network));
@@ -178,7 +181,7 @@ export class PolicyRollout {
       if (waiting.deadline && !this.#options.members.isKnown(waiting.groups)) continue;
       const { received, enforced } = this.#states;
       const next = heldBack(received, enforced, this.#heldOwners().difference(waiting.owners));
-      // Another owner may have begun to select a network whose labels were waiting.
+      // A pod may have started in another owner's network meanwhile.
       const change = changeBetween(enforced, next);
       if (isLoading(change)) continue;
       this.#end(waiting);

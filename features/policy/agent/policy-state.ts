@@ -31,16 +31,8 @@ export function changeBetween(before: PolicyState, after: PolicyState): JointCha
   const changed =
     former === current ? new Set<NetworkPolicy>() : new Set(former).symmetricDifference(new Set(current));
   const relabelled = relabelledNetworks(before.networks, after.networks);
-  for (const policy of relabelled.length > 0 ? current : []) {
-    const { network: scope, ingress = [], egress = [] } = policy;
-    const peers = [...ingress, ...egress].flatMap((rule) =>
-      rule.peers.filter((peer) => peer.kind === "endpoints"),
-    );
-    const isAffected = peers.some((peer) =>
-      relabelled.some(([was, is]) => selectsNetwork(scope, peer, was) !== selectsNetwork(scope, peer, is)),
-    );
-    if (isAffected) changed.add(policy);
-  }
+  for (const policy of relabelled.length > 0 ? current : [])
+    if (getsOtherPeers(policy, relabelled)) changed.add(policy);
   const policies = [...changed];
   const scopes = [...policies.map(({ network }) => network), ...relabelled.map(([{ name }]) => name)];
   const owners = new Set(scopes.map((scope) => ownerOf(after, scope) ?? ownerOf(before, scope)));
@@ -51,6 +43,28 @@ export function changeBetween(before: PolicyState, after: PolicyState): JointCha
     for (const { pod, network } of after.endpoints) if (pod) owners.add(ownerOf(after, network));
   }
   return { owners, policies };
+}
+
+/** Returns, per relabelled network, its owner and those of the policies of either state whose peers it changes. */
+export function ownersPerRelabelling(before: PolicyState, after: PolicyState): readonly ReadonlySet<Owner>[] {
+  return relabelledNetworks(before.networks, after.networks).map((versions) => {
+    const policies = new Set([...before.policies.all, ...after.policies.all]);
+    const affected = policies.values().filter((policy) => getsOtherPeers(policy, [versions]));
+    const scopes = [versions[0].name, ...affected.map(({ network }) => network)];
+    return new Set(scopes.map((scope) => ownerOf(after, scope)));
+  });
+}
+
+function getsOtherPeers(
+  { network: scope, ingress = [], egress = [] }: NetworkPolicy,
+  relabelled: ReturnType<typeof relabelledNetworks>,
+): boolean {
+  const peers = [...ingress, ...egress].flatMap((rule) =>
+    rule.peers.filter((peer) => peer.kind === "endpoints"),
+  );
+  return peers.some((peer) =>
+    relabelled.some(([was, is]) => selectsNetwork(scope, peer, was) !== selectsNetwork(scope, peer, is)),
+  );
 }
 
 /** Returns `next`, in which these owners still have the policies and labels of `former`. */

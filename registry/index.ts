@@ -190,7 +190,8 @@ export {
 } from "./model.ts";
 export { defineNodeFact, isNodeFact, nodeFactView } from "./node-facts.ts";
 export { ClusterPolicyWriter } from "./policy/cluster-policy-writer.ts";
-export { assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
+export { assertPolicyCount, assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
+export { assertOwnerLimits } from "./policy/owner-limits.ts";
 export type { CommittedChange } from "./policy/policy-change.ts";
 export { PublicAddressBook } from "./public-addresses/address-book.ts";
 export type { PublicWish } from "./public-addresses/plan-claim.ts";

@@ -124,6 +124,17 @@ describe("apply()", () => {
     await expect((await start()).plan({ set: "app", policies })).rejects.toThrow("512 KiB apart from keys");
   });
 
+  test("refuses more large policies than an owner may have, before it writes anything", async () => {
+    const fabric = await start();
+    const [wide] = withRanges(1600).policies;
+    const policies = Array.from({ length: 17 }, (_, at) => policy(`p${at}`, wide?.spec));
+    const file = { set: "app", networks: shop.networks, policies };
+    const before = await fabric.storedKeys();
+    await expect(fabric.apply(file)).rejects.toThrow("the operator would have 17 policies above 64 KiB");
+    expect(await fabric.storedKeys()).toEqual(before);
+    expect((await fabric.plan(file)).steps.at(-1)?.refusal).toMatchObject({ code: "POLICY_LIMIT" });
+  });
+
   test("takes members from a large set with adopt", async () => {
     const fabric = await start();
     await fabric.apply(heavy("a"));

@@ -5,7 +5,6 @@
 
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import { count } from "../../base/text/index.ts";
 import {
   assertNotOfCluster,
   type KubernetesPolicy,
@@ -38,6 +37,16 @@ export function assertPolicySize(plain: KubernetesPolicy): void {
   const mistake = sizeMistake(plain);
   const { namespace, name } = plain.metadata;
   if (mistake) throw new FabricError("POLICY_INVALID", `apply policy ${namespace}/${name}: it ${mistake}`);
+}
+
+/** `total` is the number of the networks' policies after a change. @throws POLICY_LIMIT */
+export function assertPolicyCount(total: number): void {
+  if (total > networkPoliciesMax)
+    throw new FabricError(
+      "POLICY_LIMIT",
+      `apply policies: there would be ${total}, the maximum is ${networkPoliciesMax}; remove some, or combine their rules`,
+      { details: { limit: "networkPoliciesMax", max: networkPoliciesMax } },
+    );
 }
 
 export interface NetworkPolicyWriterOptions {
@@ -81,12 +90,7 @@ export class NetworkPolicyWriter {
       all.delete(key);
       writes.push({ op: "delete", key });
     }
-    if (all.size > networkPoliciesMax)
-      throw new FabricError(
-        "POLICY_LIMIT",
-        `apply ${count(policies.length, "policy")}: there would be ${all.size}, the maximum is ${networkPoliciesMax}; remove some, or combine their rules`,
-        { details: { limit: "networkPoliciesMax", max: networkPoliciesMax } },
-      );
+    assertPolicyCount(all.size);
     const ownerOf = ({ metadata }: KubernetesPolicy) => registry.tenancy.ofNetwork(metadata.namespace);
     const before = Map.groupBy(known, ownerOf);
     const after = Map.groupBy(all.values(), ownerOf);

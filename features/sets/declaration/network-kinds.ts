@@ -7,7 +7,12 @@ import { assertNoDuplicate, type BgpPeer, defineBgpPeer } from "../../../bgp/ind
 import { exportedName } from "../../../control/index.ts";
 import { checkPlan, type NetworkRecord } from "../../../ipam/index.ts";
 import { assertNetworksExist, type KubernetesPolicy, plainPolicy } from "../../../policy/index.ts";
-import { assertPolicySize, fabricNodeName } from "../../../registry/index.ts";
+import {
+  assertOwnerLimits,
+  assertPolicyCount,
+  assertPolicySize,
+  fabricNodeName,
+} from "../../../registry/index.ts";
 import type { PeerSpec } from "../../peers/peer.ts";
 import { assertFitsGateway } from "../../peers/server/peer-records.ts";
 import type { RouteSpec } from "../../routes/route.ts";
@@ -102,6 +107,10 @@ export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Netw
 export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, KubernetesPolicy> {
   const { policies } = host;
   const nameOf = ({ metadata }: KubernetesPolicy) => `${metadata.namespace}/${metadata.name}`;
+  const stored = async () => (await policies.policies()).filter(({ origin }) => !origin);
+  /** By the policies after an apply, and by owner. A plan checks each policy against the same list. */
+  const limitChecks = new WeakMap<object, Map<string | undefined, Promise<void>>>();
+  const namedNetworks = new WeakMap<object, ReadonlyMap<string, Network>>();
   return {
     title: "policy",
     define(entry) {
@@ -109,18 +118,26 @@ export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, Kuber
       assertPolicySize(spec);
       return { name: nameOf(spec), spec };
     },
-    async read() {
-      const own = (await policies.policies()).filter(({ origin }) => !origin);
-      return byName(
-        own.map((policy) => plainPolicy(policy)),
+    read: async () =>
+      byName(
+        (await stored()).map((policy) => plainPolicy(policy)),
         nameOf,
-      );
-    },
+      ),
     topic: () => ({ kind: "networkPolicies" }),
     show: ({ metadata: { annotations }, spec }) => ({ annotations, ...spec }),
     async check(spec, after) {
       policies.assertLoadable(spec);
-      assertNetworksExist([spec], await after<Network>("networks"));
+      const networks = await after<Network>("networks");
+      assertNetworksExist([spec], networks);
+      const all = await after<KubernetesPolicy>("policies");
+      assertPolicyCount(all.length);
+      const named = namedNetworks.getOrInsertComputed(networks, () => byName(networks, ({ name }) => name));
+      const ownerOf = ({ metadata }: KubernetesPolicy) =>
+        tenantOfNetwork(named.get(metadata.namespace ?? ""));
+      await limitChecks.getOrInsert(all, new Map()).getOrInsertComputed(ownerOf(spec), async (owner) => {
+        const isOwn = (policy: KubernetesPolicy) => ownerOf(policy) === owner;
+        assertOwnerLimits(owner, (await stored()).filter(isOwn), all.filter(isOwn));
+      });
     },
     put: (spec) => policies.applyPolicies([spec]),
     remove: ({ metadata: { namespace = "", name } }) => policies.removePolicy(namespace, name),

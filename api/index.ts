@@ -155,7 +155,7 @@ export {
   type Meter,
   type Metric,
 } from "./metrics/metric.ts";
-export { mayWait, ResponseTimes } from "./metrics/response-times.ts";
+export { ResponseTimes } from "./metrics/response-times.ts";
 export type { SourceFailure, SourceValue } from "./ui/page-sources.ts";
 export { withPage } from "./ui/with-page.ts";
 

@@ -2,8 +2,6 @@
  * An agent's channel to one server: the interface that a connection needs, and its implementation as gRPC. A simulation
  * passes in-memory channels to test connecting, heartbeats and failover under every order of events.
  */
-
-import type { Socket } from "node:net";
 import { controlService, type UnaryInput, type UnaryName, type UnaryOutput } from "../control-service.ts";
 import type { CalledMethod, ClientCall } from "../grpc/client-call.ts";
 import { ConnectTimeouts } from "../grpc/connect-timeouts.ts";
@@ -15,7 +13,7 @@ import type {
   HttpResponsePart,
   ServerMessage,
 } from "../proto/gen/fabric_pb.ts";
-import { batchesProtocol, type ServerTls } from "../trust/server-tls.ts";
+import type { ServerTls } from "../trust/server-tls.ts";
 import type { HttpBatchesCall } from "./http-batches.ts";
 
 /** The part of the session's call that a connection uses. */
@@ -42,8 +40,6 @@ export interface Channel {
   httpBatches?(): HttpBatchesCall;
   /** True if new calls no longer use the connection of this call. */
   hasMovedFrom?(call: HttpBatchesCall): boolean;
-  /** Begins a further connection to the same address, for a link (../batch-link.ts); undefined without TLS. Never rejects. */
-  readonly linkSocket?: () => Promise<Socket | undefined>;
   close(): void;
 }
 
@@ -76,7 +72,6 @@ export function grpcChannels({ messageMaxBytes, connectTimeoutMs }: Limits): Ope
         client.open(controlService.httpStream, "forward a request", {}, beside?.session),
       httpBatches: () => client.open(controlService.httpBatches, "forward a request"),
       hasMovedFrom: (call) => client.hasMovedFrom(call),
-      linkSocket: () => client.connectBeside(batchesProtocol),
       close: () => client.close(),
     };
   };

@@ -16,9 +16,8 @@ import { inParts, type StreamedRequest, type StreamedResponse } from "../http-ex
 import type { ControlClientLimits } from "../limits.ts";
 import type { AgentMessage, Heartbeat, Hello, ServerMessage, Welcome } from "../proto/gen/fabric_pb.ts";
 import type { Channel, HttpStreamCall, SessionCall } from "./channel.ts";
-import { HttpBatches, type HttpBatchesCall, type HttpBatchesOptions } from "./http-batches.ts";
-import { type Collected, exchangeStreams } from "./http-stream.ts";
-import { LinkedBatches } from "./linked-batches.ts";
+import { HttpBatches, type HttpBatchesCall } from "./http-batches.ts";
+import { exchangeStreams } from "./http-stream.ts";
 
 export interface ConnectionEvents {
   /** Called for every message except the welcome. */
@@ -46,8 +45,7 @@ export class Connection {
   #storeRoundTripMs = 0;
   /** The round trip for which the server has confirmed that the node would outlive it. A longer one may not have reached it. */
   #confirmedRoundTripMs = 0;
-  #batches: { readonly call: HttpBatchesCall; readonly on: HttpBatches } | undefined;
-  #linked: LinkedBatches | undefined;
+  #batches: HttpBatches | undefined;
   #reaching: Promise<void> | undefined;
   #session: SessionCall | undefined;
   readonly #sessionOver = Promise.withResolvers<void>();
@@ -161,7 +159,7 @@ export class Connection {
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, the signal's reason */
   async stream(
-    request: StreamedRequest & Collected,
+    request: StreamedRequest & { readonly batchedId?: number },
     signal: AbortSignal | undefined,
     beside?: HttpBatchesCall,
   ): Promise<StreamedResponse> {
@@ -174,17 +172,28 @@ export class Connection {
   }
 
   /** Opens the call at the first use, and again on a further connection. The server must have it. @throws CONTROL_UNAVAILABLE */
-  batches(node: string, mayWait: boolean): HttpBatches | undefined {
+  batches(node: string): HttpBatches | undefined {
     if (this.#lost) throw this.#lost;
     this.#noteUse();
-    const linked = !mayWait && this.#linked?.take((link, name) => this.#batchesOn(link, node, name));
-    if (linked) return linked;
     const earlier = this.#batches;
-    if (earlier?.on.isOver === false && !this.#channel.hasMovedFrom?.(earlier.call)) return earlier.on;
-    earlier?.on.retire();
+    if (earlier?.isOver === false && !this.#channel.hasMovedFrom?.(earlier.call)) return earlier;
+    earlier?.retire();
     const call = this.#channel.httpBatches?.();
-    this.#batches = call && { call, on: this.#batchesOn(call, node, "", call) };
-    return this.#batches?.on;
+    this.#batches =
+      call &&
+      new HttpBatches({
+        call,
+        node,
+        server: this.server,
+        timeoutMs: this.#limits.httpTimeoutMs,
+        collect: (batchedId, { method, target, client }) =>
+          this.stream(
+            { node, method, target, headers: {}, body: inParts(""), batchedId },
+            client.signal,
+            call,
+          ),
+      });
+    return this.#batches;
   }
 
   /** Applies a silence timeout that has become shorter since the last check. */
@@ -220,19 +229,6 @@ export class Connection {
     });
     if (this.#lost) throw this.#lost;
     this.#roundTrip.note((this.#clock.monotonicMs() - startMs) / handshakeRoundTrips);
-  }
-
-  #batchesOn(call: HttpBatchesOptions["call"], node: string, batchLink: string, beside?: HttpBatchesCall) {
-    return new HttpBatches({
-      call,
-      node,
-      server: this.server,
-      timeoutMs: this.#limits.httpTimeoutMs,
-      collect: (batchedId, { method, target, client }) => {
-        const request = { node, method, target, headers: {}, body: inParts(""), batchedId, batchLink };
-        return this.stream(request, client.signal, beside);
-      },
-    });
   }
 
   #noteUse(): void {
@@ -280,13 +276,6 @@ export class Connection {
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
     const idle = Math.min(this.#limits.heartbeatIdleMs, deadAfterMs / idleHeartbeatsMin);
     this.#intervalsMs = { used, idle };
-    const { linkSocket: connect } = this.#channel;
-    const { linkPrefix: prefix } = kind.value;
-    if (connect && prefix !== "") {
-      const { messageMaxBytes } = this.#limits;
-      const timeoutMs = () => deadAfterMs + this.allowanceMs;
-      this.#linked = new LinkedBatches({ clock: this.#clock, prefix, messageMaxBytes, connect, timeoutMs });
-    }
     this.#sendHeartbeat();
     this.#silenceTimeoutMs = () =>
       this.#lengthened(
@@ -339,7 +328,6 @@ export class Connection {
   #sendHeartbeat(plannedAtMs?: number): void {
     this.#timer?.cancel();
     const nowMs = this.#clock.monotonicMs();
-    this.#linked?.check(this.#lastContactAtMs);
     const isAnswered = this.#unanswered.sentAtMs <= this.#lastSignAtMs;
     if (isAnswered)
       this.#unanswered = { sentAtMs: nowMs, delayMs: Math.max(0, nowMs - (plannedAtMs ?? nowMs)) };
@@ -380,7 +368,6 @@ export class Connection {
     this.#timer?.cancel();
     this.#silence?.cancel();
     for (const stream of this.#httpStreams) stream.cancel();
-    this.#linked?.close();
     this.#rejectOpen?.(error);
   }
 

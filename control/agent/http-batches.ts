@@ -40,14 +40,12 @@ export type HttpBatchesCall = ClientCall<HttpBatch, HttpBatch>;
 export interface BatchedRequest extends Omit<ForwardedRequest, "node"> {
   /** Lets the server encode a long list while it is sent. */
   readonly takesStream: boolean;
-  /** True for a blocking query. */
-  readonly mayWait: boolean;
   /** Its `signal` is read only when the answer is slow. */
   readonly client: { readonly signal?: AbortSignal | undefined };
 }
 
 export interface HttpBatchesOptions {
-  readonly call: Pick<HttpBatchesCall, "read" | "writeFrame" | "isCongested" | "cancel">;
+  readonly call: HttpBatchesCall;
   readonly node: string;
   readonly server: string;
   readonly timeoutMs: number;
@@ -84,8 +82,8 @@ export class HttpBatches {
     });
   }
 
-  get isDrained(): boolean {
-    return this.#open.size + this.#collecting === 0;
+  get call(): HttpBatchesCall {
+    return this.#options.call;
   }
 
   /** Ends the call once its requests are answered. The caller sends no further one. */
@@ -170,7 +168,7 @@ export class HttpBatches {
   }
 
   #endIfDrained(): void {
-    if (this.#isRetired && this.isDrained) this.#options.call.cancel();
+    if (this.#isRetired && this.#open.size + this.#collecting === 0) this.call.cancel();
   }
 
   #end(error: FabricError | undefined): void {

@@ -35,7 +35,7 @@ export class HttpCalls {
   inBatch(request: BatchedRequest): Promise<ForwardedResponse | StreamedResponse> | undefined {
     const { client, calls, welcome, connectionFor } = this.#options;
     if (!welcome()) return undefined;
-    const batches = connectionFor(actionOf(request)).batches(client.node.name, request.mayWait);
+    const batches = connectionFor(actionOf(request)).batches(client.node.name);
     return batches?.hasRoomFor(request) ? calls.during(request, () => batches.send(request)) : undefined;
   }
 

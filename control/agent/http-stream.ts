@@ -15,21 +15,13 @@ import {
   type StreamedResponse,
   toFields,
 } from "../http-exchange.ts";
-import {
-  type HttpRequest,
-  HttpRequestPartSchema,
-  HttpRequestSchema,
-  type HttpResponsePart,
-} from "../proto/gen/fabric_pb.ts";
+import { HttpRequestPartSchema, HttpRequestSchema, type HttpResponsePart } from "../proto/gen/fabric_pb.ts";
 import type { HttpStreamCall } from "./channel.ts";
-
-/** Names the request of a batch whose long answer is collected. */
-export type Collected = Partial<Pick<HttpRequest, "batchedId" | "batchLink">>;
 
 /** @throws the server's error, CONTROL_UNAVAILABLE, the signal's reason */
 export async function exchangeStreams(
   call: HttpStreamCall,
-  request: StreamedRequest & Collected,
+  request: StreamedRequest & { readonly batchedId?: number },
   server: string,
   signal: AbortSignal | undefined,
 ): Promise<StreamedResponse> {
@@ -42,9 +34,9 @@ export async function exchangeStreams(
   try {
     signal?.throwIfAborted();
     const parts = call.messages();
-    const { node, method, target, batchedId = 0, batchLink = "" } = request;
+    const { node, method, target, batchedId = 0 } = request;
     const headers = toFields(request.headers, requestHeaders);
-    const head = create(HttpRequestSchema, { node, method, target, headers, batchedId, batchLink });
+    const head = create(HttpRequestSchema, { node, method, target, headers, batchedId });
     call.write(create(HttpRequestPartSchema, { kind: { case: "head", value: head } }));
     const first = parts.next();
     // An error that stops the upload also stops the response, which reports it.

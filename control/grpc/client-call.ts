@@ -57,7 +57,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
 
   /** The connection that carries the call, until the call is over. */
   get session(): Http2Session | undefined {
-    return this.stream.session;
+    return this.http2.session;
   }
 
   override read(reader: MessageReader<In>): void {
@@ -78,11 +78,11 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
   }
 
   override writeFrame(frame: Uint8Array, taken?: () => void): void {
-    if (!this.isOver && !this.stream.destroyed) this.stream.write(frame, taken);
+    if (!this.isOver && !this.http2.destroyed) this.http2.write(frame, taken);
   }
 
   override end(): void {
-    this.stream.end();
+    this.http2.end();
   }
 
   /** Ends the call in both directions immediately. */
@@ -123,7 +123,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
   /** Returns the error of a call that is over; undefined after complete messages and status OK. */
   protected override endError(): FabricError | undefined {
     if (this.#error) return this.#error;
-    const { rstCode = constants.NGHTTP2_NO_ERROR } = this.stream;
+    const { rstCode = constants.NGHTTP2_NO_ERROR } = this.http2;
     if (rstCode !== constants.NGHTTP2_NO_ERROR) {
       const code = statusOfReset.get(rstCode) ?? statusCode.unavailable;
       return this.#errorOf({ code, details: `the stream ended with code ${rstCode}` });
@@ -138,7 +138,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     if (this.isOver) return;
     this.isOver = true;
     this.#error = error;
-    if (!this.stream.closed) this.stream.close(constants.NGHTTP2_CANCEL);
+    if (!this.http2.closed) this.http2.close(constants.NGHTTP2_CANCEL);
     if (!error) this.#reader?.ended();
     this.#reader?.gone(error);
   }

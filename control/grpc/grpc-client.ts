@@ -78,16 +78,6 @@ export class GrpcClient {
     return call.session !== (this.#sessions.current ?? call.session);
   }
 
-  /** Begins a connection for another protocol to the address that the first one has reached. */
-  async connectBeside(protocol: string): Promise<Socket | undefined> {
-    const { server, currentTls } = this.#options;
-    const tls = await currentTls?.().catch(() => undefined);
-    const place = { ...socketAddress(server), host: this.remoteAddress };
-    return (
-      tls && connectTls({ ...place, ...tls, servername: serverName, ALPNProtocols: [protocol] }).setNoDelay()
-    );
-  }
-
   async #addSuccessor(): Promise<void> {
     if (performance.now() < this.#successorNotBeforeMs) return;
     this.#successorNotBeforeMs = Number.POSITIVE_INFINITY;

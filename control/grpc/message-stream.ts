@@ -1,5 +1,5 @@
 /**
- * One end of a gRPC call: messages in both directions on an HTTP/2 stream, or on a socket. Agents and servers use the same code for
+ * One end of a gRPC call: messages in both directions on an HTTP/2 stream. Agents and servers use the same code for
  * frames and flow control; the subclasses `ClientCall` and `ServerCall` add how each end starts and ends a call.
  *
  * A server holds ten thousand of these, so an object holds only the stream: no emitter, no queue and no closure per
@@ -10,11 +10,9 @@
  *
  * Source: gRPC over HTTP/2.
  */
-import type { Duplex } from "node:stream";
+import type { Http2Stream } from "node:http2";
 import type { FabricError } from "../../base/errors/index.ts";
 import { encodeFrame, FrameReader } from "../../base/grpc/index.ts";
-
-type Carrier = Duplex & { readonly aborted?: boolean };
 
 /** Path and codecs of a method, under the names that grpc-js uses. */
 export interface Method<Request, Reply> {
@@ -33,18 +31,18 @@ export interface MessageReader<In> {
   gone(error?: FabricError): void;
 }
 
-export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
-  protected readonly stream: Stream;
+export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2Stream> {
+  protected readonly http2: Stream;
   /** No message is passed on, and none is sent, after this end has finished the call. */
   protected isOver = false;
   readonly #frames: FrameReader;
   #over: AbortController | undefined;
 
-  constructor(stream: Stream, messageMaxBytes: number) {
-    this.stream = stream;
+  constructor(http2: Stream, messageMaxBytes: number) {
+    this.http2 = http2;
     this.#frames = new FrameReader(messageMaxBytes);
     // Node emits `close` after every error, and the call ends there.
-    stream.on("error", ignored);
+    http2.on("error", ignored);
   }
 
   /** Aborts when the call is over. */
@@ -52,34 +50,34 @@ export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
     if (!this.#over) {
       const over = new AbortController();
       this.#over = over;
-      if (this.stream.closed) over.abort();
-      else this.stream.once("close", () => over.abort());
+      if (this.http2.closed) over.abort();
+      else this.http2.once("close", () => over.abort());
     }
     return this.#over.signal;
   }
 
   /** True while written messages wait for the other end to read. */
   get isCongested(): boolean {
-    return this.stream.writableNeedDrain;
+    return this.http2.writableNeedDrain;
   }
 
   /** Passes messages to the reader as they arrive. Use either this or `messages`. */
   read(reader: MessageReader<In>): void {
-    const { stream } = this;
-    stream.on("data", (chunk: Buffer) => {
+    const { http2 } = this;
+    http2.on("data", (chunk: Buffer) => {
       try {
         for (const message of this.#messagesIn(chunk)) if (!this.isOver) reader.message(message);
       } catch (error) {
         this.fail(error);
       }
     });
-    stream.on("end", () => {
-      if (stream.aborted || this.isOver) return;
+    http2.on("end", () => {
+      if (http2.aborted || this.isOver) return;
       const error = this.endError();
       if (error) this.fail(error);
       else reader.ended();
     });
-    stream.on("close", () => reader.gone());
+    http2.on("close", () => reader.gone());
   }
 
   /**
@@ -87,9 +85,9 @@ export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
    * @throws when the call ends with an error or a message cannot be read
    */
   async *messages(): AsyncGenerator<In, void> {
-    const { stream } = this;
+    const { http2 } = this;
     try {
-      for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
+      for await (const chunk of http2.iterator({ destroyOnReturn: false })) {
         try {
           yield* this.#messagesIn(chunk as Buffer);
         } catch (error) {
@@ -99,8 +97,8 @@ export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
       }
     } finally {
       // A reset would discard the status of a finished call.
-      if (this.isOver) stream.resume();
-      else if (!stream.readableEnded) stream.destroy(new Error("the reader stopped"));
+      if (this.isOver) http2.resume();
+      else if (!http2.readableEnded) http2.destroy(new Error("the reader stopped"));
     }
     const error = this.endError();
     if (error) throw error;
@@ -113,11 +111,11 @@ export abstract class MessageStream<In, Out, Stream extends Carrier = Carrier> {
 
   /** For a reply to what is read: while the other end does not read replies, nothing more is read from it. */
   writeBeforeReading(frame: Uint8Array): void {
-    const { stream } = this;
+    const { http2 } = this;
     this.writeFrame(frame);
-    if (!this.isCongested || stream.isPaused()) return;
-    stream.pause();
-    stream.once("drain", () => stream.resume());
+    if (!this.isCongested || http2.isPaused()) return;
+    http2.pause();
+    http2.once("drain", () => http2.resume());
   }
 
   /** Resolves when the transport has accepted the message, or the call is over. */

@@ -41,13 +41,13 @@ export class ServerCall<In, Out> extends MessageStream<In, Out, ServerHttp2Strea
   }
 
   override writeFrame(frame: Uint8Array, taken?: () => void): void {
-    const { stream } = this;
-    if (this.isOver || stream.destroyed) return;
-    if (!stream.headersSent) {
-      stream.respond(responseHeaders, { waitForTrailers: true });
-      stream.on("wantTrailers", () => stream.sendTrailers(this.#status ?? {}));
+    const { http2 } = this;
+    if (this.isOver || http2.destroyed) return;
+    if (!http2.headersSent) {
+      http2.respond(responseHeaders, { waitForTrailers: true });
+      http2.on("wantTrailers", () => http2.sendTrailers(this.#status ?? {}));
     }
-    stream.write(frame, taken);
+    http2.write(frame, taken);
   }
 
   /** Ends the call with status OK. */
@@ -84,13 +84,12 @@ export class ServerCall<In, Out> extends MessageStream<In, Out, ServerHttp2Strea
   }
 
   #finish(status: OutgoingHttpHeaders): void {
-    const { stream } = this;
-    if (this.isOver || stream.destroyed) return;
+    const { http2 } = this;
+    if (this.isOver || http2.destroyed) return;
     this.isOver = true;
     this.#status = status;
-    if (stream.headersSent) stream.end();
-    else stream.respond({ ...responseHeaders, ...status }, { endStream: true });
-    if (!stream.readableEnded)
-      stream.setTimeout(statusWaitMs, () => stream.close(constants.NGHTTP2_NO_ERROR));
+    if (http2.headersSent) http2.end();
+    else http2.respond({ ...responseHeaders, ...status }, { endStream: true });
+    if (!http2.readableEnded) http2.setTimeout(statusWaitMs, () => http2.close(constants.NGHTTP2_NO_ERROR));
   }
 }

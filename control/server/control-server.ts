@@ -3,7 +3,7 @@
  * killed, its agents continue at another server.
  */
 
-import type { TLSSocket } from "node:tls";
+import type { Socket } from "node:net";
 import { type Clock, Deadlines } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
@@ -13,15 +13,13 @@ import type { Store } from "../../store/index.ts";
 import { controlService, type UnaryName } from "../control-service.ts";
 import type { Federation } from "../federation/federation.ts";
 import { isSocket } from "../grpc/address.ts";
-import type { Certified } from "../grpc/caller.ts";
 import { GrpcServer } from "../grpc/grpc-server.ts";
 import type { HttpHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/certificate-issuer.ts";
-import { batchesProtocol } from "../trust/server-tls.ts";
+import type { PeerIdentity } from "../trust/peer-identity.ts";
 import { wireguardPeersView } from "../view-items.ts";
 import { CallCount } from "./calls/call-count.ts";
-import type { HttpBatchService } from "./calls/http-batches.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveRevisions } from "./calls/revision-link.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
@@ -113,7 +111,6 @@ export class ControlServer {
   readonly #options: ControlServerOptions;
   readonly #limits: ControlServerLimits;
   readonly #grpc: GrpcServer;
-  readonly #batches: HttpBatchService;
   readonly #table: SessionTable<Session>;
   readonly #deadlines: Deadlines;
   readonly #hub: ViewHub;
@@ -161,7 +158,7 @@ export class ControlServer {
     this.#grpc = this.#newGrpc({ isAuthenticated: true });
     const log = (event: ControlServerEvent) => options.log?.(event);
     const { pools, leave, http } = options;
-    this.#batches = serveCalls(this.#grpc, {
+    serveCalls(this.#grpc, {
       pools,
       leave,
       http,
@@ -202,7 +199,7 @@ export class ControlServer {
       const listener = await listenSecurely(address, {
         ...shared,
         links,
-        direct: { connect: (socket, certified) => this.#acceptDirect(socket, certified) },
+        servers: { connect: (socket, certified) => this.#acceptServer(socket, certified?.identity) },
         unauthenticated,
         agentsMax: this.#limits.sessionsMax,
         name,
@@ -312,7 +309,6 @@ export class ControlServer {
     return {
       server,
       version,
-      linkPrefix: this.#batches.linkPrefix,
       registry,
       writer,
       pools,
@@ -351,15 +347,10 @@ export class ControlServer {
     return this.#tenantNodes;
   }
 
-  #acceptDirect(socket: TLSSocket, certified: Certified | undefined): void {
+  #acceptServer(socket: Socket, identity: PeerIdentity | undefined): void {
     const majority = this.#options.majority?.();
-    const address = `${socket.remoteAddress}:${socket.remotePort}`;
-    const identity = certified?.identity;
-    this.#admission.passed(address);
-    if (identity?.kind !== "node") socket.destroy();
-    else if (socket.alpnProtocol === batchesProtocol)
-      this.#batches.serveLink(socket, { address, certified }, this.#limits.messageMaxBytes);
-    else if (majority && identity.name.startsWith(serverCallerPrefix))
+    this.#admission.passed(`${socket.remoteAddress}:${socket.remotePort}`);
+    if (majority && identity?.kind === "node" && identity.name.startsWith(serverCallerPrefix))
       serveRevisions(socket, (note) => majority.answer(note));
     else socket.destroy();
   }

@@ -19,8 +19,6 @@ export const serverName = "server.heddle";
 
 /** The name in ALPN of the links between servers (../server/calls/revision-link.ts). */
 export const revisionsProtocol = "revisions/1";
-/** The same for an agent's link for batches (../batch-link.ts). */
-export const batchesProtocol = "batches/1";
 
 export function serverTls(authority: string, own?: Pick<NodeCertificate, "key" | "chain">): ServerTls {
   return {

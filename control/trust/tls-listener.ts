@@ -25,7 +25,7 @@ import { watchTerm } from "./connection-term.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, isEphemeralIdentity, type PeerIdentity } from "./peer-identity.ts";
 import type { Revocations } from "./revocations.ts";
-import { batchesProtocol, revisionsProtocol } from "./server-tls.ts";
+import { revisionsProtocol } from "./server-tls.ts";
 
 /** Serves connections, each with the peer's certificate. */
 export interface ConnectionSink {
@@ -57,8 +57,8 @@ export interface TlsListenerOptions {
   readonly nodes: ConnectionSink;
   /** The service that shows exports, for links of other datacenters. */
   readonly links?: ConnectionSink;
-  /** Gets the connections that ask for another protocol than HTTP/2, and must check that the peer may use it. */
-  readonly direct?: ConnectionSink;
+  /** Gets the connections that ask for `revisionsProtocol`, and must check that the peer is a server. */
+  readonly servers?: ConnectionSink;
   /** The service that accepts join tokens, for unauthenticated clients. */
   readonly unauthenticated: ConnectionSink;
   readonly admission: Admission;
@@ -143,7 +143,7 @@ export class TlsListener {
       "accept a connection of an agent",
       createServer({
         minVersion: "TLSv1.3",
-        ALPNProtocols: ["h2", revisionsProtocol, batchesProtocol],
+        ALPNProtocols: ["h2", revisionsProtocol],
         requestCert: true,
         // New nodes with a token have no certificate yet; a presented one is checked below.
         rejectUnauthorized: false,
@@ -201,14 +201,14 @@ export class TlsListener {
 
   /** Passes the connection on, or returns the reason for refusing it. */
   #admit(socket: TLSSocket): string | undefined {
-    const isDirect = socket.alpnProtocol !== "h2";
-    if (!socket.alpnProtocol) return "it does not speak HTTP/2";
+    const isServer = socket.alpnProtocol === revisionsProtocol;
+    if (!isServer && socket.alpnProtocol !== "h2") return "it does not speak HTTP/2";
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined)
-      return isDirect ? "it has no certificate" : this.#admitUnauthenticated(socket);
+      return isServer ? "it has no certificate" : this.#admitUnauthenticated(socket);
     const identity = socket.authorized ? identityOf(certificate) : undefined;
-    const { revocations, nodes, links, direct } = this.#options;
-    const service = isDirect ? direct : identity?.kind === "link" ? links : nodes;
+    const { revocations, nodes, links, servers } = this.#options;
+    const service = isServer ? servers : identity?.kind === "link" ? links : nodes;
     if (!service || !identity || identity.kind === "server" || identity.fabric !== this.#certificate?.fabric)
       return `its certificate does not belong to a node of this fabric (${socket.authorizationError})`;
     if (!revocations.isGood(identity.name, identity.generation)) {

@@ -5,9 +5,6 @@
  * Always holds: a request counts until it is answered, collected or cancelled, or the call ends. No request is read while the
  * agent does not read the answers.
  */
-import { randomUUID } from "node:crypto";
-import type { Socket } from "node:net";
-import { BatchLink, linkUnusedMs } from "../../batch-link.ts";
 import type { Caller } from "../../grpc/caller.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
 import {
@@ -39,10 +36,8 @@ export interface HttpContext {
 }
 
 export class HttpBatchService {
-  readonly linkPrefix = randomUUID();
   readonly #context: HttpContext;
   readonly #ofConnection = new WeakMap<Caller, Batches>();
-  readonly #ofLink = new Map<string, Batches>();
 
   constructor(context: HttpContext) {
     this.#context = context;
@@ -52,32 +47,10 @@ export class HttpBatchService {
     this.#ofConnection.set(call.caller, new Batches(this.#context, call));
   }
 
-  /** Closes a link whose name is meant for another process, or has changed. */
-  serveLink(socket: Socket, caller: Caller, messageMaxBytes: number): void {
-    let key: string | undefined;
-    const onProbe = (name: string) => {
-      if (key === undefined && name.startsWith(this.linkPrefix) && !this.#ofLink.has(keyOf(caller, name))) {
-        key = keyOf(caller, name);
-        this.#ofLink.set(key, batches);
-      }
-      if (key === keyOf(caller, name)) link.probe(name);
-      else link.end();
-    };
-    const link = new BatchLink(socket, messageMaxBytes, { caller, onProbe });
-    const batches = new Batches(this.#context, link);
-    socket.setTimeout(3 * linkUnusedMs, () => link.end()).once("close", () => this.#ofLink.delete(key ?? ""));
+  /** Hands a long answer over to another call of the same connection. */
+  collect(caller: Caller, id: number): ServedResponse | undefined {
+    return this.#ofConnection.get(caller)?.take(id)?.waiting;
   }
-
-  /** Hands a long answer over to another call of the same connection, or of the node that has the link. */
-  collect(caller: Caller, link: string, id: number): ServedResponse | undefined {
-    const batches = link === "" ? this.#ofConnection.get(caller) : this.#ofLink.get(keyOf(caller, link));
-    return batches?.take(id)?.waiting;
-  }
-}
-
-function keyOf({ certified }: Caller, link: string): string {
-  const identity = certified?.identity;
-  return `${identity?.kind === "node" ? identity.name : ""} ${link}`;
 }
 
 class Batches {
@@ -85,7 +58,7 @@ class Batches {
   readonly #writer: BatchWriter<AnswerHead>;
   readonly #open = new Map<number, Batched>();
 
-  constructor(context: HttpContext, call: Pick<BatchLink, "read" | "writeBeforeReading" | "end">) {
+  constructor(context: HttpContext, call: ServerCall<HttpBatch, HttpBatch>) {
     this.#context = context;
     this.#writer = new BatchWriter("", (frame) => call.writeBeforeReading(frame));
     call.read({

@@ -34,8 +34,8 @@ export async function serveHttpStream(
   const { signal } = call;
   try {
     const parts = call.messages();
-    const { node, method, target, headers, body, batchedId, batchLink } = await readHead(parts);
-    const waiting = batchedId === 0 ? undefined : batches.collect(call.caller, batchLink, batchedId);
+    const { node, method, target, headers, body, batchedId } = await readHead(parts);
+    const waiting = batchedId === 0 ? undefined : batches.collect(call.caller, batchedId);
     if (batchedId !== 0 && !waiting) throw noAnswerWaits();
     calls.enter(node);
     try {

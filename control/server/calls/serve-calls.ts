@@ -17,8 +17,7 @@ export interface CallsContext extends UnaryContext {
   readonly log: (method: UnaryName, error: unknown) => void;
 }
 
-/** Returns the service for batches, which also takes the links that carry them. */
-export function serveCalls(grpc: GrpcServer, context: CallsContext): HttpBatchService {
+export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
   const { calls, http: handle, log } = context;
   const works = unaryCalls(context);
   const serve = <Name extends UnaryName>(name: Name) => {
@@ -41,5 +40,4 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): HttpBatchSe
   grpc.serve(controlService.httpStream, (call) =>
     detach("answer a forwarded HTTP request", serveHttpStream(http, batches, call)),
   );
-  return batches;
 }

@@ -45,7 +45,7 @@ import {
 } from "../../trust/tls-listener.ts";
 import { readNodeName } from "../session/read-hello.ts";
 
-/** Connections beside the two of each agent, for links of datacenters and for enrollments. */
+/** Connections beside those of agents, for links and enrollments. */
 const spareConnections = 500;
 
 /** Verifies the ServiceAccount tokens of one Kubernetes cluster. */
@@ -61,7 +61,7 @@ export interface SecureListenerOptions {
   readonly unauthenticated: GrpcServer;
   /** A separate server for links of other datacenters. */
   readonly links: GrpcServer;
-  readonly direct: ConnectionSink;
+  readonly servers: ConnectionSink;
   /** Server name in the certificate. */
   readonly name: string;
   readonly trust: CertificateIssuer;
@@ -119,11 +119,11 @@ export async function listenSecurely(
       renewedUntilMs: (holder) => trust.validUntilMs(holder),
       nodes: grpc,
       links: options.links,
-      direct: options.direct,
+      servers: options.servers,
       unauthenticated,
       admission,
       limits: {
-        connectionsMax: Math.max(tlsListenerLimits.connectionsMax, 2 * options.agentsMax + spareConnections),
+        connectionsMax: Math.max(tlsListenerLimits.connectionsMax, options.agentsMax + spareConnections),
       },
       clock,
       onRefused: (peer, why) => log({ kind: "peerRefused", address: peer, why }),

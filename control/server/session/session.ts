@@ -65,8 +65,6 @@ export interface Confinement {
 export interface SessionContext {
   readonly server: string;
   readonly version: string;
-  /** Absent if the server takes no links for batches. */
-  readonly linkPrefix?: string;
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
   /** Resolves when the reads of all servers see what this one has written. */

@@ -10,7 +10,6 @@ import { previousCapabilities } from "../../release/previous-release.ts";
 export interface WelcomingServer {
   readonly server: string;
   readonly version: string;
-  readonly linkPrefix?: string;
   readonly registry: Pick<RegistryReads, "datacenter" | "index">;
   readonly store: Pick<Store, "id">;
   readonly limits: ControlServerLimits;
@@ -19,14 +18,13 @@ export interface WelcomingServer {
 }
 
 export function welcomeOf(
-  { server, version, linkPrefix = "", registry, store, limits, table }: WelcomingServer,
+  { server, version, registry, store, limits, table }: WelcomingServer,
   { epoch, reclaimAfterMs, renewal }: NodeLease,
   ofHello: Pick<Welcome, "takenOver" | "unconfirmed">,
 ): Welcome {
   return create(WelcomeSchema, {
     server,
     version,
-    linkPrefix,
     datacenter: registry.datacenter,
     storeId: store.id,
     revision: BigInt(registry.index),

@@ -11,7 +11,6 @@ import {
   clientAddressHeader,
   isByteStream,
   isStreamed,
-  mayWait,
   RequestShares,
   secretOfRequest,
 } from "../../../api/index.ts";
@@ -36,15 +35,7 @@ export function forwardTo(client: ControlClient, ownToken = () => ""): ApiHandle
     const needsStream = upload !== undefined || isStreamed(request);
     const batched =
       !needsStream &&
-      client.http.inBatch({
-        method,
-        target,
-        headers,
-        body,
-        takesStream: wantsStream,
-        mayWait: mayWait(target),
-        client: request,
-      });
+      client.http.inBatch({ method, target, headers, body, takesStream: wantsStream, client: request });
     if (batched) return wantsStream ? batched : whole(await batched);
     const { signal } = request;
     if (needsStream || wantsStream)

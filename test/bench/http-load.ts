@@ -36,6 +36,8 @@ export interface ExplainedLoad extends LoadResult {
 }
 
 export const valueBytes = 256;
+/** Keeps the values of two runs apart, because Heddle does not store a value that the key already has. */
+const run = Date.now();
 
 export async function load(spec: LoadSpec): Promise<ExplainedLoad> {
   const hasValues = `${spec.path}${spec.body}`.includes("{value");
@@ -112,7 +114,7 @@ function request({ method, path, body = "", keys, port, token }: LoadSpec, count
   const key = `bench/${count % keys}`;
   const fill = (text: string) => {
     if (!text.includes("{")) return text;
-    const value = String(count).padStart(valueBytes, "v");
+    const value = `${run}-${count}`.padStart(valueBytes, "v");
     return text
       .replace("{key}", key)
       .replace("{key64}", () => Buffer.from(key).toString("base64"))

@@ -236,6 +236,13 @@ test("the last server works on if the two others were lost one after the other",
   expect(await servers.after(0, servers.at("a").write())).toBeTypeOf("number");
 });
 
+test("two of four servers work on if the others were lost at once", async () => {
+  const servers = await Servers.start("abcd");
+  for (const name of "cd") servers.at(name).kill();
+  for (const name of "cd") await servers.reap(name);
+  expect(await servers.after(6000, servers.at("a").write())).toBeTypeOf("number");
+});
+
 test.for([
   ["one of them starts", (servers: Servers) => servers.start("b")],
   ["the operator forgets one", (servers: Servers) => servers.at("a").keeper.forget("b")],

@@ -72,7 +72,7 @@ export function withoutSeat({ store, taken, size }: Seats, member: string): Seat
   const { [member]: holder, ...rest } = taken;
   if (holder === undefined) return undefined;
   if (size === undefined) return { store, taken: rest };
-  // A majority has left, so the others can confirm no read, and an answer need not reach them.
-  const isDissolved = size - Object.keys(rest).length >= majorityOf(size);
+  // Without a majority the others can confirm no read, so an answer need not reach them.
+  const isDissolved = Object.keys(rest).length < majorityOf(size);
   return isDissolved ? { store, taken: {} } : { store, taken: rest, size };
 }

@@ -6,7 +6,7 @@ const three = { servers: 3, changesMax: 1, termsMax: 2 };
 const further = process.env["MAJORITY_BOUNDS"];
 const searches: Bounds[] = further
   ? [JSON.parse(further)]
-  : [three, { servers: 5, changesMax: 0, termsMax: 2 }];
+  : [three, { servers: 4, changesMax: 0, termsMax: 3 }, { servers: 5, changesMax: 0, termsMax: 2 }];
 
 test.for(searches)(
   "no read is outdated with $servers servers and $changesMax changes",

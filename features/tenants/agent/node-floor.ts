@@ -51,7 +51,6 @@ export class NodeFloor {
         this.#known = undefined;
         if (!isDeepStrictEqual(before, this.#floor())) dataplane.apply();
       });
-    connection.recordsChanged();
   }
 
   /** Resolves when the packet filter has the floor for this address of a tenant. */

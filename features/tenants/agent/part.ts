@@ -23,6 +23,7 @@ export const tenantFloorPart = agentPart({
             connection,
             dataplane,
           });
+          connection.recordsChanged();
           dataplane.apply();
           return floor;
         })

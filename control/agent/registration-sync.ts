@@ -77,6 +77,8 @@ export class RegistrationSync {
   /** Resolves when the source is complete; `true` from then on. */
   #complete: Promise<void> | true | undefined;
   #timer: Timer | undefined;
+  /** The probe waits until no change is pending, because the digests would differ otherwise. */
+  #isProbeDue = false;
 
   constructor(options: {
     readonly source: RegistrationSource;
@@ -172,7 +174,7 @@ export class RegistrationSync {
       this.#waiters.delete(waiter);
       waiter.resolve(Number(ack.revision));
     }
-    this.#armProbe();
+    if (sent.kind !== "delta") this.#armProbe();
     this.#advance();
   }
 
@@ -187,6 +189,7 @@ export class RegistrationSync {
     if (!this.#send || this.#inFlight || this.#complete !== true) return;
     if (!this.#acked) this.#sendFull();
     else if (this.#ackedVersion < this.#version || this.#waiters.size > 0) this.#sendDelta(this.#acked);
+    else if (this.#isProbeDue) this.#probe();
   }
 
   #read(only?: RecordIds): RegistrationRecords {
@@ -230,7 +233,7 @@ export class RegistrationSync {
   }
 
   #transmit(kind: InFlight["kind"], texts: Pick<InFlight, "services" | "checks">, body: Body): void {
-    this.#timer?.cancel();
+    if (kind !== "delta") this.#timer?.cancel();
     const bytes = body.case === "full" || body.case === "delta" ? bytesOf(body.value) : 0;
     // An oversized message is refused here, because sending it would close the whole session.
     if (bytes > this.#limits.registrationsMaxBytes) {
@@ -244,6 +247,7 @@ export class RegistrationSync {
 
   /** Rejects pending flushes and schedules a full retry. */
   #failed(error: FabricError): void {
+    this.#timer?.cancel();
     this.#acked = undefined;
     this.#failures += 1;
     for (const waiter of this.#waiters) waiter.reject(error);
@@ -256,10 +260,11 @@ export class RegistrationSync {
   }
 
   #armProbe(): void {
-    this.#timer?.cancel();
+    this.#isProbeDue = false;
     const waitMs = this.#limits.antiEntropyMs * (1 + this.#random() / 4);
     this.#timer = this.#clock.setTimer(waitMs, () => {
-      if (this.#send && !this.#inFlight) this.#probe();
+      this.#isProbeDue = true;
+      this.#advance();
     });
   }
 }

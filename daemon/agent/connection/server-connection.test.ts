@@ -13,7 +13,8 @@ const checked = (name: string) => ({ name, checks: [{ id: name, probe: { kind: "
 async function open(before: (state: AgentState) => void = () => undefined) {
   const state = await AgentState.open({ store: new MemoryStore(), node: "n1" });
   before(state);
-  const options = { clock: new ManualClock(), random: () => 0, limits: controlClientLimits };
+  const clock = new ManualClock();
+  const options = { clock, random: () => 0, limits: controlClientLimits };
   const sync = new RegistrationSync({ ...options, source: registrationSource(state), onFailure: vi.fn() });
   onTestFinished(() => sync.close());
   const copy = new Map<string, string>();
@@ -34,7 +35,7 @@ async function open(before: (state: AgentState) => void = () => undefined) {
     );
   });
   await sync.flush();
-  return { state, sync, copy, orphans };
+  return { state, sync, clock, copy, orphans };
 }
 
 test("a change of one service or check reaches the server without a look at the others", async () => {
@@ -56,6 +57,20 @@ test("a check that reports during its registration does not arrive before its se
   await state.registerService(checked("db"));
   await sync.flush();
   expect([copy.get("check db"), orphans]).toEqual(["passing", []]);
+});
+
+test("a record that the server has lost returns, although a check changes all the time", async () => {
+  const { state, sync, clock, copy } = await open();
+  await state.registerService(checked("db"));
+  await state.registerService(checked("web"));
+  await sync.flush();
+  copy.delete("service db");
+  for (let step = 0; step < 7; step++) {
+    await clock.advance(controlClientLimits.antiEntropyMs / 6);
+    state.setStatus("web", "passing", `answer ${step}`);
+    await sync.flush();
+  }
+  expect(copy.has("service db")).toBe(true);
 });
 
 test("after any changes, the server has the agent's records", async () => {

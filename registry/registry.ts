@@ -179,6 +179,10 @@ export class Registry implements RegistryReads {
     return this.#freshness.contact();
   }
 
+  contactTimeMs(): number {
+    return this.#freshness.contactTimeMs;
+  }
+
   sinceSharedWriteMs(): number {
     return this.#freshness.sinceSharedWriteMs;
   }

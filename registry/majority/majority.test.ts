@@ -18,6 +18,8 @@ class Servers {
   readonly running = new Map<string, Awaited<ReturnType<Servers["open"]>>>();
   /** `ab` loses the notes from a to b. */
   readonly cuts = new Set<string>();
+  /** The store answers when these resolve. */
+  outage: { readonly reads?: Promise<void>; readonly writes?: Promise<void> } = {};
   #starts = 0;
 
   readonly voters: number;
@@ -68,8 +70,11 @@ class Servers {
     };
     const alive = () => (state.isDead ? new Promise<void>(() => {}) : Promise.resolve());
     const store = gated(this.store, {
-      beforeTxn: alive,
-      beforeRange: async () => void state.ranges++,
+      beforeTxn: () => this.outage.writes ?? alive(),
+      beforeRange: async () => {
+        state.ranges++;
+        await this.outage.reads;
+      },
       beforeBatch: async () => state.lag?.promise,
     });
     const registry = await Registry.open({ store, clock, datacenter: "dc1", shared: true });
@@ -259,6 +264,20 @@ test.for([
   await fix(servers);
   expect(await servers.after(0, write())).toBeTypeOf("number");
   expect(majority.absent).toEqual([]);
+});
+
+test.for([4500, 5500, 20_000])("an outage of the store of %i ms counts against no server", async (cutMs) => {
+  const servers = await Servers.start("abc");
+  const { clock } = servers;
+  const { majority, keeper } = servers.at("a");
+  servers.outage = { reads: clock.sleep(cutMs), writes: clock.sleep(cutMs + 2000) };
+  majority.leave();
+  keeper.request();
+  for (let atMs = 0; atMs < cutMs + 3000; atMs += 250) {
+    await clock.advance(250);
+    expect(majority.absent).toEqual([]);
+  }
+  expect(servers.terms).not.toContain(undefined);
 });
 
 test("the record of another store binds no server", async () => {

@@ -34,7 +34,7 @@ export interface RevisionLink {
 export interface MajorityOptions {
   readonly registry: Pick<
     Registry,
-    "index" | "seats" | "storeId" | "applied" | "barrier" | "contact" | "onChange"
+    "index" | "seats" | "storeId" | "applied" | "barrier" | "contact" | "contactTimeMs" | "onChange"
   >;
   readonly store: Store;
   readonly clock: Clock;
@@ -59,6 +59,7 @@ export class Majority {
   #seats: SeatsEntry | undefined;
   #holders: readonly string[] = [];
   #changed = Promise.withResolvers<void>();
+  /** In the registry's contact time, because no server can leave its seat without the store. */
   #changedAtMs = 0;
 
   constructor(options: MajorityOptions) {
@@ -81,10 +82,10 @@ export class Majority {
 
   /** The members whose servers have neither answered nor left for so long that this one refuses requests. */
   get absent(): readonly string[] {
-    const { registry, clock, process } = this.#options;
+    const { registry, process } = this.#options;
     const { seats } = this;
     if (seats?.size === undefined || this.term !== undefined) return [];
-    const isOverdue = clock.monotonicMs() - this.#changedAtMs > this.#timeoutMs();
+    const isOverdue = registry.contactTimeMs() - this.#changedAtMs > this.#timeoutMs();
     if (!isOverdue || !registry.contact().following) return [];
     return Object.keys(seats.taken).filter((member) => seats.taken[member] !== process);
   }
@@ -94,7 +95,7 @@ export class Majority {
     const { seats } = this;
     if (seats?.size === undefined || seats.revision <= this.#leftTerm) return;
     this.#leftTerm = seats.revision;
-    this.#changedAtMs = this.#options.clock.monotonicMs();
+    this.#changedAtMs = this.#options.registry.contactTimeMs();
   }
 
   answer(note: RevisionNote): RevisionNote {
@@ -182,12 +183,12 @@ export class Majority {
   }
 
   #readSeats(): void {
-    const { registry, clock } = this.#options;
+    const { registry } = this.#options;
     const seats = registry.seats?.store === registry.storeId ? registry.seats : undefined;
     if (seats === this.#seats) return;
     this.#seats = seats;
     this.#holders = Object.values(seats?.taken ?? {});
-    this.#changedAtMs = clock.monotonicMs();
+    this.#changedAtMs = registry.contactTimeMs();
     for (const process of this.#heardBy.keys())
       if (!this.#holders.includes(process)) this.#heardBy.delete(process);
     this.#changed.resolve();

@@ -49,6 +49,7 @@ export class Freshness {
   readonly #roundTrip = new RoundTrip();
   #revision = 0;
   #confirmedAtMs: number;
+  #contactTimeMs = 0;
   #changedAtMs = Number.NEGATIVE_INFINITY;
   #isWatching = true;
   #isShared: boolean;
@@ -87,6 +88,11 @@ export class Freshness {
 
   get sinceSharedWriteMs(): number {
     return this.#options.clock.monotonicMs() - this.#changedAtMs;
+  }
+
+  /** A clock that runs only while the store confirms. An outage adds at most the time of two probes. */
+  get contactTimeMs(): number {
+    return this.#contactTimeMs;
   }
 
   contact(): StoreContact {
@@ -162,7 +168,9 @@ export class Freshness {
       await this.applied(revision, signal);
     });
     if (this.#isShared) this.#roundTrip.note(clock.monotonicMs() - startMs);
+    const gapMs = Math.max(0, startMs - this.#confirmedAtMs);
     this.#confirmedAtMs = Math.max(this.#confirmedAtMs, startMs);
+    this.#contactTimeMs += Math.min(gapMs, 2 * storeProbeMs);
     this.#silence?.cancel();
     this.#silence = undefined;
     if (this.loss.aborted) this.#loss = new AbortController();

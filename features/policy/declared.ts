@@ -19,6 +19,10 @@ export const declared = {
     /** The kernel does not have the current policies. */
     "policies-outdated": {
       effect: "the kernel does not have the current policies",
+      forOwner: {
+        summary: (names) => `the kernel there refuses policy ${names}, which allows nothing`,
+        fix: "ask the operator for the cause, or remove the policy",
+      },
       words: ofFault("the packet filter is not up to date: "),
     },
     /** A policy cannot be read, and allows nothing. */

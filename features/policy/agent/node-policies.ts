@@ -197,6 +197,10 @@ export class NodePolicies {
     return this.#filter.refusals;
   }
 
+  get refusedPolicies(): PolicyFilter["refusedPolicies"] {
+    return this.#filter.refusedPolicies;
+  }
+
   get recordingProblem(): KernelFailure | undefined {
     return this.#filter.status.recordingProblem;
   }

@@ -81,11 +81,10 @@ export const policyPart = agentPart({
       records: () => peers.records(),
       pending: () => policies.pending()?.replace(/^/, "its network policies: "),
       tenantProblems: ({ tenancy }) =>
-        policies.unreadable.map(({ name }) => ({
-          tenant: tenancy.ofNetwork(name.split("/")[0]),
-          code: "policy-unreadable",
-          entry: name,
-        })),
+        [
+          ...policies.unreadable.map(({ name }) => ["policy-unreadable", name] as const),
+          ...policies.refusedPolicies.values().map((name) => ["policies-outdated", name] as const),
+        ].map(([code, entry]) => ({ tenant: tenancy.ofNetwork(entry.split("/")[0]), code, entry })),
       status: () => policies.components(),
     };
   },

@@ -160,6 +160,43 @@ describe("among the operator and two tenants", () => {
     expect([inForce(), delayed(), switched()]).toEqual([new Set([op, t1]), [], [["op"], ["t1"]]]);
   });
 
+  const closing = (network: string) => writtenPolicy(network, "out", { policyTypes: ["Egress"], egress: [] });
+
+  test.for([
+    [t1, closing("op")],
+    [op, closing("t1")],
+  ] as const)(
+    "a restriction that moves to another owner's ingress leaves no gap: %#",
+    ([ingress, egress]) => {
+      const { receive, learn, inForce, switched } = start(egress);
+      receive(egress, ingress);
+      receive(ingress);
+      expect(inForce()).toEqual(new Set([egress]));
+      learn();
+      expect([inForce(), switched()]).toEqual([new Set([ingress]), [["op", "t1"]]]);
+    },
+  );
+
+  test("it also stays until the kernel has loaded its successor", async () => {
+    const egress = closing("op");
+    const { rollout, receive, learn, inForce, loads } = start(egress);
+    learn();
+    receive(egress, t1);
+    receive(t1);
+    expect(inForce()).toEqual(new Set([egress, t1]));
+    loads[0]?.resolve();
+    await rollout.loaded("op");
+    expect(inForce()).toEqual(new Set([t1]));
+  });
+
+  test("the egress of a tenant does not wait for the ingress of another", () => {
+    const egress = closing("t2");
+    const { receive, inForce } = start(egress);
+    receive(egress, t1);
+    receive(t1);
+    expect(inForce()).toEqual(new Set());
+  });
+
   test("a change of two owners comes into force at once, with their earlier changes and by the earliest deadline", async () => {
     const { clock, receive, learn, inForce, switched } = start();
     const further = [admitting("op", "db"), admitting("t1", "db")];

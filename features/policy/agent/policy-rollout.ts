@@ -4,10 +4,10 @@
  * Until then these owners keep their previous policies and labels. Endpoints come and go meanwhile.
  *
  * Always holds:
- * - Waiting changes with a common owner are one change. Other changes do not wait for each other.
+ * - Waiting changes that can decide about the same connection are one change. Other changes do not wait for each other.
  * - New labels of a network wait together with each policy, in force or received, whose peers they change.
- * - An owner's next change waits until the kernel has its previous one. A tenant that keeps editing a large policy therefore
- *   cannot hold up a change that it shares with others.
+ * - A change waits until the kernel has every earlier one of that kind. So none overtakes another, and a tenant that keeps editing
+ *   a large policy cannot hold up a change that it shares with others.
  *
  * Cost: one look at each endpoint per change, and one search of its policies while a change waits.
  */
@@ -28,7 +28,9 @@ import { policyChangeLimits } from "./limits.ts";
 import type { PeerMembers } from "./peer-members.ts";
 import {
   changeBetween,
+  type Extent,
   heldBack,
+  overlap,
   ownerOf,
   ownersPerRelabelling,
   type PolicyState,
@@ -47,7 +49,8 @@ export interface PolicyRolloutOptions {
 }
 
 interface Waiting {
-  owners: ReadonlySet<Owner>;
+  owners: Extent["owners"];
+  directions: Extent["directions"];
   groups: ReadonlySet<string>;
   /** Undefined when it has passed. */
   deadline: Timer | undefined;
@@ -58,7 +61,7 @@ export class PolicyRollout {
   #states: { readonly received: PolicyState; readonly enforced: PolicyState } | undefined;
   /** The oldest first. */
   readonly #waiting = new Set<Waiting>();
-  readonly #loading = new Map<Owner, Promise<void>>();
+  readonly #loading = new Map<Extent, Promise<void>>();
   #view: { readonly of: FabricView; readonly labelled: object; readonly view: FabricView } | undefined;
 
   constructor(options: PolicyRolloutOptions) {
@@ -84,9 +87,10 @@ export class PolicyRollout {
   receive(received: PolicyState): void {
     const before = this.#states ?? { received, enforced: received };
     const { policies } = this;
-    const { owners } = changeBetween(before.received, received);
+    const { owners, directions } = changeBetween(before.received, received);
     if (owners.size > 0)
-      for (const each of [owners, ...ownersPerRelabelling(before.enforced, received)]) this.#await(each);
+      for (const each of [owners, ...ownersPerRelabelling(before.enforced, received)])
+        this.#await({ owners: each, directions });
     this.#states = { received, enforced: heldBack(received, before.enforced, this.#heldOwners()) };
     const needing = this.isWaiting ? selectingPolicies(received) : [];
     const byOwner = Map.groupBy(needing, ({ network }) => ownerOf(received, network));
@@ -117,9 +121,11 @@ export class PolicyRollout {
     );
   }
 
-  /** Resolves when the kernel has the change that is in force for the owner of this network. */
+  /** Resolves when the kernel has the changes that precede the waiting one of this network's owner. */
   async loaded(network: string): Promise<void> {
-    if (this.#states) await this.#loading.get(ownerOf(this.#states.received, network));
+    const owner = this.#states && ownerOf(this.#states.received, network);
+    const waiting = this.#waiting.values().find(({ owners }) => owners.has(owner));
+    if (waiting) await Promise.all(this.#loadsBefore(waiting));
   }
 
   /** Returns the current endpoints with the labels that are in force. A pod's new labels are visible before `receive`. */
@@ -157,17 +163,20 @@ export class PolicyRollout {
   }
 
   /** A change that joins earlier ones gets the deadline of the oldest. */
-  #await(owners: ReadonlySet<Owner>): void {
-    const [oldest, ...others] = [...this.#waiting].filter((each) => !each.owners.isDisjointFrom(owners));
+  #await(change: Extent): void {
+    const [oldest, ...others] = [...this.#waiting].filter((each) => overlap(each, change));
     const waiting: Waiting = oldest ?? {
-      owners,
+      ...change,
       groups: new Set(),
       deadline: this.#options.clock.setTimer(policyChangeLimits.policyChangeWaitMs, () => {
         waiting.deadline = undefined;
         this.review();
       }),
     };
-    waiting.owners = others.reduce((all, each) => all.union(each.owners), waiting.owners.union(owners));
+    for (const { owners, directions } of [change, ...others]) {
+      waiting.owners = waiting.owners.union(owners);
+      waiting.directions = waiting.directions.union(directions);
+    }
     for (const each of others) this.#end(each);
     this.#waiting.add(waiting);
   }
@@ -175,7 +184,7 @@ export class PolicyRollout {
   /** Puts the changes into force that wait for nothing. Returns whether there was one. */
   #switch(): boolean {
     const { size } = this.#waiting;
-    const isLoading = ({ owners }: Pick<Waiting, "owners">) => !owners.isDisjointFrom(this.#loading);
+    const isLoading = (change: Extent) => this.#loadsBefore(change).length > 0;
     for (const waiting of this.#waiting) {
       if (!this.#states || isLoading(waiting)) continue;
       if (waiting.deadline && !this.#options.members.isKnown(waiting.groups)) continue;
@@ -187,15 +196,19 @@ export class PolicyRollout {
       this.#end(waiting);
       this.#states = { received, enforced: next };
       const loaded = this.#options.load(change).finally(() => {
-        for (const owner of change.owners) this.#loading.delete(owner);
+        this.#loading.delete(change);
         this.review();
       });
-      for (const owner of change.owners) this.#loading.set(owner, loaded);
+      this.#loading.set(change, loaded);
       detach("load a change of policies", loaded);
     }
     if (this.#waiting.size === size) return false;
     this.#prepare();
     return true;
+  }
+
+  #loadsBefore(change: Extent): readonly Promise<void>[] {
+    return [...this.#loading].flatMap(([earlier, loaded]) => (overlap(earlier, change) ? loaded : []));
   }
 
   #end(waiting: Waiting): void {

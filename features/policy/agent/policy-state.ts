@@ -8,6 +8,7 @@ import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
 import type { FabricView } from "../../../daemon/agent/index.ts";
 import { isOfCluster, type NetworkPolicy, type Pod, selectsNetwork } from "../../../policy/index.ts";
 import type { JointChange, Owner, PolicyEndpoint } from "../kernel/filter-input.ts";
+import { type Direction, directions } from "../kernel/filter-table.ts";
 import type { FabricPolicies } from "./fabric-policies.ts";
 
 /** Everything whose change can give an endpoint other rules. */
@@ -18,6 +19,12 @@ export interface PolicyState {
   readonly hasClusterPolicies: boolean;
 }
 
+/** The verdicts that a change can alter. */
+export interface Extent {
+  readonly owners: ReadonlySet<Owner>;
+  readonly directions: ReadonlySet<Direction>;
+}
+
 type Networks = PolicyState["networks"];
 
 export function ownerOf({ networks }: Pick<PolicyState, "networks">, scope: string): Owner {
@@ -25,7 +32,7 @@ export function ownerOf({ networks }: Pick<PolicyState, "networks">, scope: stri
 }
 
 /** Has no owners if the states differ only in the endpoints and networks that exist. */
-export function changeBetween(before: PolicyState, after: PolicyState): JointChange {
+export function changeBetween(before: PolicyState, after: PolicyState): JointChange & Extent {
   const former = before.policies.all;
   const current = after.policies.all;
   const changed =
@@ -38,11 +45,24 @@ export function changeBetween(before: PolicyState, after: PolicyState): JointCha
   const owners = new Set(scopes.map((scope) => ownerOf(after, scope) ?? ownerOf(before, scope)));
   const pods = podsOf(before);
   const isRelabelled = ([ip, pod]: readonly [Ip, Pod]) => (pods.get(ip) ?? pod) !== pod;
-  if (policies.some(isOfCluster) || podsOf(after).entries().some(isRelabelled)) {
+  const hasRelabelledPod = podsOf(after).entries().some(isRelabelled);
+  if (hasRelabelledPod || policies.some(isOfCluster)) {
     owners.add(undefined);
     for (const { pod, network } of after.endpoints) if (pod) owners.add(ownerOf(after, network));
   }
-  return { owners, policies };
+  const isAltered = (direction: Direction) =>
+    hasRelabelledPod || relabelled.length > 0 || policies.some((policy) => policy[direction]);
+  return { owners, policies, directions: new Set(directions.filter(isAltered)) };
+}
+
+/**
+ * Whether two changes can decide about the same connection, so that their order matters. That takes a common owner, or the egress of
+ * one owner and the ingress of another. Tenants cannot reach each other.
+ */
+export function overlap(a: Extent, b: Extent): boolean {
+  if (!a.owners.isDisjointFrom(b.owners)) return true;
+  const leadsTo = (from: Extent, to: Extent) => from.directions.has("egress") && to.directions.has("ingress");
+  return (a.owners.has(undefined) || b.owners.has(undefined)) && (leadsTo(a, b) || leadsTo(b, a));
 }
 
 /** Returns, per relabelled network, its owner and those of the policies of either state whose peers it changes. */

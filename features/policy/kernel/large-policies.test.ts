@@ -298,6 +298,7 @@ describe("in the kernel", () => {
     expect([own.status, other.status]).toEqual(["rejected", "fulfilled"]);
     await expect(filter.update()).rejects.toThrow("load policy a/broken");
     expect(filter.status.problem?.message).toMatch(/^load policy a\/broken: .*nft says/);
+    expect(filter.refusedPolicies).toEqual(new Set(["a/broken"]));
     expect(rig.probe()).toEqual(expected([allowingNothing(broken), fromWeb("b")]));
     expect(rig.inNode("nft list tables")).toBe("table inet heddle_policy\n");
     fault.mockRestore();

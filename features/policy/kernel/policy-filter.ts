@@ -98,6 +98,11 @@ export class PolicyFilter {
     };
   }
 
+  /** The policies that an endpoint needs and the kernel does not accept, as NETWORK/NAME. */
+  get refusedPolicies(): ReadonlySet<string> {
+    return new Set(this.#applied?.failures.values().map(({ details }) => String(details["policy"])));
+  }
+
   /** The policies that refuse packets, by the mark of those packets. */
   get refusals(): ReadonlyMap<number, PolicyRefusal> {
     const applied = this.#applied?.table?.refusals ?? new Map();

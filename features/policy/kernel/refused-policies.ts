@@ -75,6 +75,7 @@ export function withoutRefused(
 export function policyFailure({ key }: PolicyChain, cause: FabricError): FabricError {
   return new FabricError(cause.code, `load policy ${key}: ${cause.summary}`, {
     fix: cause.fix ?? "change or remove that policy",
+    details: { policy: key },
     cause,
   });
 }

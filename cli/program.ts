@@ -3,7 +3,7 @@
  * the command runs, so that `heddle kv get` does not load the daemon.
  */
 
-import { type Command, Help } from "commander";
+import type { Command } from "commander";
 import { defineAcl } from "./definitions/acl.ts";
 import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";
@@ -44,90 +44,53 @@ import { defineUpgrade } from "./definitions/upgrade.ts";
 import { defineVersion } from "./definitions/version.ts";
 import { defineWait } from "./definitions/wait.ts";
 import { defineWatch } from "./definitions/watch.ts";
+import { epilog, firstHelp } from "./first-help.ts";
 import { type Definition, processCommands, processDefinitions, programWith } from "./root-command.ts";
 
-/** Stands before the list of all commands, and fits the first screen of 80 columns and 25 lines. */
-export const firstSteps = `Set up a fabric, as root:
-  heddle init          # on the first machine; prints the line for the others
-  heddle join TOKEN    # on every other machine
-  heddle up            # or only try Heddle, in this terminal
-
-Connect containers:
-  heddle network create shop --docker    # once, for Docker on all hosts
-  docker run -d --network shop --dns 169.254.1.1 -l heddle.service=web nginx
-  heddle cni install   # instead, for podman, containerd and Nomad
-
-See what happens, also at http://127.0.0.1:8500/ui/:
-  heddle service ls           # the services and their health
-  heddle status --fabric      # each problem of the fabric, with its fix
-  heddle doctor               # firewalls and other obstacles on this host
-  heddle trace web1 db1:5432  # where a connection breaks
-
-All commands follow. Add --help to one to see its options and examples.
-`;
-
-/** Words that the help texts use without explaining them. */
-export const terms: Readonly<Record<string, string>> = {
-  fabric: "all servers and nodes that work together, with their networks",
-  node: "a host that runs an agent, and whose containers are in the fabric",
-  store: "the database of the servers: SQLite, etcd or Consul",
-  pool: "an address range of a network, from which nodes take blocks",
-  instance: "one address and port at which a service runs, such as a container",
-  datacenter: "a fabric as other fabrics see it; links connect datacenters",
-};
-
-const epilog = `
-Terms:
-${Object.entries(terms)
-  .map(([term, meaning]) => `  ${term.padEnd(12)}${meaning}`)
-  .join("\n")}
-
-Examples:
-  heddle up                      # run a fabric in this terminal
-  heddle dns web.service.consul  # look up a name
-  heddle kv put app/color blue   # write a key
-
-Commands read their ACL token from HEDDLE_TOKEN.
-Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 not found, 5 copied machine.`;
-
-/** In the order of the help text, by heading. */
-const groups: Readonly<Record<string, readonly Definition[]>> = {
-  "Set up and run:": [defineSetup, ...processDefinitions, defineConsul],
-  "Find problems:": [defineStatus, defineDoctor, defineTrace, defineFlows, defineDns],
-  "Networks and policies:": [
-    defineNetwork,
-    definePolicy,
-    defineEncryption,
-    defineIpam,
-    definePeer,
-    defineRoute,
-    defineBgp,
-  ],
-  "Services and keys:": [
-    defineService,
-    defineCheck,
-    defineKv,
-    defineRender,
-    defineWatch,
-    defineLock,
-    defineEvent,
-  ],
-  "Declarations:": [defineDeclaration, defineWait],
-  "Machines and access:": [
-    defineNode,
-    defineForget,
-    defineLease,
-    defineTenant,
-    defineToken,
-    defineAcl,
-    defineCa,
-  ],
-  "Backup, recovery and upgrade:": [defineSnapshot, defineRecover, defineUpgrade],
-  "Other datacenters:": [defineLink, defineExport],
-  "Container runtimes:": [defineDocker, defineCni, defineNetavark, defineKubernetes],
-  "Other commands:": [defineVersion, (program) => program.helpCommand(true)],
-};
-const definitions = Object.values(groups).flat();
+/** In the order of the reference and the manual page. */
+const definitions: readonly Definition[] = [
+  defineSetup,
+  ...processDefinitions,
+  defineConsul,
+  defineStatus,
+  defineDoctor,
+  defineTrace,
+  defineFlows,
+  defineDns,
+  defineNetwork,
+  definePolicy,
+  defineEncryption,
+  defineIpam,
+  definePeer,
+  defineRoute,
+  defineBgp,
+  defineService,
+  defineCheck,
+  defineKv,
+  defineRender,
+  defineWatch,
+  defineLock,
+  defineEvent,
+  defineDeclaration,
+  defineWait,
+  defineNode,
+  defineForget,
+  defineLease,
+  defineTenant,
+  defineToken,
+  defineAcl,
+  defineCa,
+  defineSnapshot,
+  defineRecover,
+  defineUpgrade,
+  defineLink,
+  defineExport,
+  defineDocker,
+  defineCni,
+  defineNetavark,
+  defineKubernetes,
+  defineVersion,
+];
 
 /** Commands whose definition is not named after them. */
 const sharedDefinitions: readonly (readonly [readonly string[], readonly Definition[]])[] = [
@@ -139,18 +102,10 @@ const sharedDefinitions: readonly (readonly [readonly string[], readonly Definit
 
 /** Returns every command with its options; nothing runs yet. */
 export function createProgram(): Command {
-  const root = programWith(
-    Object.entries(groups).flatMap(([heading, group]): Definition[] => [
-      (program) => program.commandsGroup(heading),
-      ...group,
-    ]),
-  );
   // The subcommands have already inherited the plain layout.
-  return root.addHelpText("after", epilog).configureHelp({
-    ...helpLayout,
-    formatHelp: (command, help) =>
-      Help.prototype.formatHelp.call(help, command, help).replace(/^(?=Options:)/m, `${firstSteps}\n`),
-  });
+  return programWith(definitions)
+    .addHelpText("after", epilog)
+    .configureHelp({ ...helpLayout, formatHelp: firstHelp });
 }
 
 /**

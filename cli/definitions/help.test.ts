@@ -2,7 +2,8 @@
 import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { describeCommand, withSubcommands } from "../../packaging/described-command.ts";
-import { createProgram, firstSteps } from "../program.ts";
+import { dailyCommands, firstSteps } from "../first-help.ts";
+import { createProgram } from "../program.ts";
 
 const commands = withSubcommands(describeCommand(createProgram()));
 
@@ -50,10 +51,24 @@ test("the first screen of the help has the first steps, and their commands are v
   for (const words of examples) await withoutActions(createProgram()).parseAsync(words, { from: "user" });
 });
 
-test("the list of commands has groups, and begins with init", () => {
-  const help = createProgram().helpInformation();
+test("the first help describes twenty commands in at most 80 lines of a terminal, and begins with init", () => {
+  const program = createProgram();
+  const help = program.helpInformation();
+  const lines = `${help}\n${describeCommand(program).epilog}`.split("\n");
+  expect(lines.reduce((sum, line) => sum + (Math.ceil(line.length / 80) || 1), 0)).toBeLessThanOrEqual(80);
+  expect(Object.values(dailyCommands).flatMap((group) => Object.keys(group))).toHaveLength(20);
   expect(help).toMatch(/\nSet up and run:\n +init /);
-  expect(help).not.toContain("\nCommands:");
+});
+
+test("the first help names every command once, except for the internal one", () => {
+  const program = createProgram();
+  const [daily = "", others = ""] =
+    program.helpInformation().split(firstSteps)[1]?.split("Other commands:") ?? [];
+  const named = [
+    ...(daily.match(/(?<=^ {2})\S+/gm) ?? []),
+    ...(others.split("\n\n")[0]?.match(/[\w-]+/g) ?? []),
+  ];
+  expect([...named, "kubernetes"].toSorted()).toEqual(program.commands.map((each) => each.name()).toSorted());
 });
 
 test.each([

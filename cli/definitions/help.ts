@@ -7,7 +7,7 @@ export const helpLayout: HelpConfiguration = {
   visibleOptions(this: Help, command) {
     return Help.prototype.visibleOptions.call(this, command).toSorted((a, b) => rank(a) - rank(b));
   },
-  // The arguments of forty commands would leave little room for their descriptions.
+  // The arguments would leave little room for the descriptions.
   subcommandTerm: (command) =>
     command.parent?.parent ? Help.prototype.subcommandTerm(command) : command.name(),
   // Commander would order the groups as they were defined.

@@ -2,7 +2,8 @@
 import { Command } from "commander";
 import { roles } from "../../../cli/config/roles.ts";
 import { remote, stored } from "../../../cli/definitions/options.ts";
-import { createProgram, terms } from "../../../cli/program.ts";
+import { terms } from "../../../cli/first-help.ts";
+import { createProgram } from "../../../cli/program.ts";
 import {
   type DescribedCommand,
   type DescribedOption,

@@ -9,6 +9,7 @@ import {
   priorityPrefixes,
   systemReason,
 } from "../base/files/index.ts";
+import { cannot } from "./cannot.ts";
 
 export function exitStatusOf(error: unknown): number {
   return isFabricError(error) ? statusesOf(error.code).exit : 1;
@@ -22,7 +23,8 @@ export function exitSoon(withinMs = lingerMaxMs): void {
   setTimeout(() => exitNow(), withinMs).unref();
 }
 
-export function reportError(thrown: unknown, json: boolean): void {
+/** `command` is the command that has failed, such as `heddle kv get`. */
+export function reportError(thrown: unknown, command: string, json: boolean): void {
   const error = systemError(thrown) ?? thrown;
   // `journalctl -p warning` must show why a unit failed.
   if (logsToJournal()) process.stderr.write(priorityPrefixes.error);
@@ -31,7 +33,7 @@ export function reportError(thrown: unknown, json: boolean): void {
     process.stderr.write(
       json
         ? `${printableJson({ error, ...(fix && { fix }) })}\n`
-        : `heddle: ${printable(error.message)} [${error.code}]\n${fix ? `heddle: ${fix}\n` : ""}`,
+        : `heddle: ${printable(cannot(error.message, command))} [${error.code}]\n${fix ? `heddle: ${fix}\n` : ""}`,
     );
   } else {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -1,7 +1,8 @@
 /** Runs the command line. */
-import { CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
 import { declareFeatures } from "../features/declare-features.ts";
+import { chosenCommand, fullName } from "./chosen-command.ts";
 import { serverSubcommands } from "./definitions/servers.ts";
 import { exitStatusOf, reportError } from "./exit.ts";
 import { processCommands, processDefinitions, programWith } from "./root-command.ts";
@@ -18,10 +19,11 @@ export async function runProgram(): Promise<void> {
     // The reader may close the pipe early, as `head` does. Every command's output is finite, so there is nothing to stop.
     if (error.code !== "EPIPE") throw error;
   });
+  let program: Command | undefined;
   try {
     const [first = "", second = ""] = process.argv.slice(2);
     // A process would keep the code of all other commands in memory.
-    const program = processCommands.includes(first)
+    program = processCommands.includes(first)
       ? programWith(processDefinitions)
       : (await import("./program.ts")).createProgramFor(first);
     // For other commands, `--version` may also follow the command.
@@ -32,7 +34,11 @@ export async function runProgram(): Promise<void> {
   } catch (error) {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
     else {
-      reportError(error, process.argv.includes("--json"));
+      reportError(
+        error,
+        program ? fullName(chosenCommand(program)) : "heddle",
+        process.argv.includes("--json"),
+      );
       process.exitCode = exitStatusOf(error);
     }
   }

@@ -18,7 +18,7 @@ export function notifyReady(env: NodeJS.ProcessEnv = process.env): void {
   if (!env["NOTIFY_SOCKET"]) return;
   onReady?.();
   const notifier = spawn("systemd-notify", ["--ready"], { env, stdio: "ignore" });
-  notifier.on("error", (error) => process.stderr.write(`heddle: notify systemd: ${error.message}\n`));
+  notifier.on("error", (error) => process.stderr.write(`heddle: cannot notify systemd: ${error.message}\n`));
 }
 
 /**

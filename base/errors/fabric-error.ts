@@ -1,6 +1,7 @@
 /**
  * The only error class. A message names the operation, the cause and the remedy, in that order: `claim block of
- * network "web": pool 10.1.0.0/30 is full (4 of 4 in use); add a pool or release addresses`.
+ * network "web": pool 10.1.0.0/30 is full (4 of 4 in use); add a pool or release addresses`. A command prints it behind "cannot"
+ * (cli/cannot.ts).
  */
 import { describeFault, type Fault, prefixed } from "./fault.ts";
 import type { ErrorCode } from "./registry.ts";

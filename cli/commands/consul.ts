@@ -76,14 +76,10 @@ async function run(options: RemoteOptions, name: string, body: object): Promise<
     return await connectServer({ ...options, timeoutMs }).json<Outcome>("POST", path, body);
   } catch (cause) {
     if (!isFabricError(cause, "API_UNREACHABLE") || cause.details["errno"] !== "ECONNRESET") throw cause;
-    throw new FabricError(
-      "API_UNREACHABLE",
-      `heddle consul ${name}: the server has ended before its answer`,
-      {
-        fix: "`heddle status` shows whether Consul or Heddle is the authority; repeat the command when the server runs",
-        cause,
-      },
-    );
+    throw new FabricError("API_UNREACHABLE", "the server has ended before its answer", {
+      fix: "`heddle status` shows whether Consul or Heddle is the authority; repeat the command when the server runs",
+      cause,
+    });
   }
 }
 

@@ -78,7 +78,7 @@ async function follow(
   while (isRead) {
     await sleep(flowsFollowMs);
     await next(cursor).then(show, (error: unknown) => {
-      if (!isFailing) reportError(error, json);
+      if (!isFailing) reportError(error, "heddle flows", json);
       isFailing = true;
     });
   }

@@ -18,10 +18,7 @@ export async function get(
 ): Promise<void> {
   if (options.recurse) return getAll(key ?? "", options);
   if (!key)
-    throw new FabricError(
-      "CLI_USAGE",
-      "kv get: missing required argument 'key'; name one, or add --recurse for all",
-    );
+    throw new FabricError("CLI_USAGE", "missing required argument 'key'; name one, or add --recurse for all");
   const client = connect(options);
   // `consul kv get` drops a leading slash.
   const value =

@@ -63,7 +63,7 @@ async function ask(options: StatusOptions): Promise<ProcessStatus | undefined> {
     const isClosed = options.http === undefined && isFabricError(failure, "API_UNREACHABLE");
     const error = (isClosed && descriptorShortageIn(options.runDir)) || (await explained(failure, options));
     if (!options.ready || !isFabricError(error)) throw error;
-    reportError(error, options.json ?? false);
+    reportError(error, "heddle status", options.json ?? false);
     process.exitCode = 1;
     return undefined;
   }

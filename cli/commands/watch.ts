@@ -46,7 +46,7 @@ export async function watch(command: readonly string[], options: WatchOptions): 
       backoff.reset();
     } catch (error) {
       if (last === undefined) throw error;
-      reportError(error, options.json ?? false);
+      reportError(error, "heddle watch", options.json ?? false);
       await sleep(backoff.nextMs());
       continue;
     }

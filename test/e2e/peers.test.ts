@@ -348,7 +348,7 @@ test("mistakes are refused by their cause, and leave no peer behind", () => {
   expect(heddle(other, ...add("x", "--via", "h9")).stderr).toContain('no node "h9"');
   expect(heddle(other, ...add("laptop")).stderr).toContain("the name is in use");
   const full = other.tryRun(["sh", "-c", '"$@" > /dev/full', "sh", ...other.heddle(...add("x"))]);
-  expect(full.stderr).toMatch(/^heddle: print the file: ENOSPC.*\n$/);
+  expect(full.stderr).toMatch(/^heddle: cannot print the file: ENOSPC.*\n$/);
   expect(fabric.list().map(({ name }) => name)).toEqual(["laptop"]);
   expect(heddle(other, "network", "rm", "demo", "--force").stderr).toContain("it has peers");
 });

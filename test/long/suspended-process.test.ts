@@ -25,7 +25,7 @@ test("status and doctor name the process, and their fix resumes it", async () =>
     );
     expect(await host.runAsync(host.heddle("status"))).toMatchObject({
       status: 1,
-      stderr: `heddle: read the status: ${summary}; run \`${cure}\` [DAEMON_NOT_ANSWERING]\n`,
+      stderr: `heddle: cannot read the status: ${summary}; run \`${cure}\` [DAEMON_NOT_ANSWERING]\n`,
     });
     host.run(["sh", "-ec", cure]);
     expect(await host.runAsync(host.heddle("status"))).toMatchObject({ status: 0 });

@@ -3,7 +3,9 @@
 import { describe, expect, test } from "vitest";
 import { errorCodes } from "../../base/errors/index.ts";
 import { problemCodes } from "../../base/problems/index.ts";
+import { beginsWithOperation } from "../../cli/cannot.ts";
 import { declaredCodes, isDeclaration } from "../reference/declared-codes.ts";
+import { errorOpenings } from "./error-openings.ts";
 import { productFiles } from "./source-files.ts";
 
 describe.each([
@@ -49,6 +51,19 @@ describe("error codes", () => {
     const bare = productFiles().filter(({ text }) => /throw new (Error|TypeError|RangeError)\(/.test(text));
     expect(bare.map(({ path }) => path)).toEqual([]);
   });
+});
+
+test("a command can put `cannot` before the operation of every error", { timeout: 120_000 }, () => {
+  const noVerbs = /^(a|an|the|this|it|its|no|on|too|field|range|refused|session|wg) /;
+  const messages = errorOpenings(productFiles())
+    // A single word is often no operation, such as the `action` of a plan.
+    .filter(({ text, isOperation }) => (isOperation ? /^[a-z]+ / : /^[a-z]+( .*)?: /).test(text))
+    .map(({ path, text, isOperation }) => ({ path, message: isOperation ? `${text}: X` : text }));
+  expect(messages.length).toBeGreaterThan(500);
+  expect(
+    messages.filter(({ message }) => !noVerbs.test(message) && !beginsWithOperation(message)),
+    "begin with the bare operation, and add a new verb to cli/cannot.ts",
+  ).toEqual([]);
 });
 
 test("every name in an advised command is quoted for the shell", () => {

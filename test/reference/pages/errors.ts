@@ -34,7 +34,7 @@ export function page(): string {
     code.slice(0, code.indexOf("_")).toLowerCase(),
   );
   return document("Errors", "`base/errors/codes/` and `features/*/declared.ts`", [
-    "Every error has a code. Its message names the operation, the cause and what to do. Commands print the code after the message, or as a field with `--json`. The routes under `/v1/heddle/` return it in the response body; Consul's routes return only the message.",
+    "Every error has a code. Its message names the operation, the cause and what to do. Commands print `cannot`, the message and the code; `--json` has the last two as fields. The routes under `/v1/heddle/` return it in the response body; Consul's routes return only the message.",
     "Unless an entry ends with other numbers, an HTTP response with this error has status 500, a command exits with status 1, and the CNI plugin returns [number](#cni-error-numbers) 100. [limits.md](limits.md) has the values of the limits.",
     ...[...byModule]
       .toSorted(([a], [b]) => (a < b ? -1 : 1))

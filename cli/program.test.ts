@@ -14,6 +14,17 @@ test("heddle --help prints its usage and exits with status 0", () => {
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
 });
 
+test("a wrong command line prints one line with a hint, and exits with status 2", () => {
+  expect(spawnSync(process.execPath, [main, "tenant", "create", "blue"], { encoding: "utf8" })).toMatchObject(
+    {
+      status: 2,
+      stdout: "",
+      stderr:
+        "heddle: cannot run `heddle tenant`: unknown command 'create'; did you mean `heddle tenant add`? [CLI_USAGE]\n",
+    },
+  );
+});
+
 test("heddle --help exits silently when the reader of its output has closed the pipe", async () => {
   const program = spawn(process.execPath, [main, "--help"], { stdio: ["ignore", "pipe", "pipe"] });
   program.stdout.destroy();

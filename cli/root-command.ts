@@ -21,7 +21,9 @@ export function programWith(commands: readonly Definition[]): Command {
     .version(manifest.version, "-V, --version", "print the version")
     .configureHelp(helpLayout)
     .exitOverride()
-    .showHelpAfterError("(run the command with --help to list its arguments and options)");
+    // usage-error.ts words these errors, and has its own suggestions.
+    .showSuggestionAfterError(false)
+    .configureOutput({ outputError: () => undefined });
   program.hook("preAction", (_, command) => {
     if (isRole(command)) return undefined;
     assertDependenciesGiven(command);

@@ -32,16 +32,20 @@ export async function runProgram(): Promise<void> {
     );
     await program.parseAsync();
   } catch (error) {
-    if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
-    else {
-      reportError(
-        error,
-        program ? fullName(chosenCommand(program)) : "heddle",
-        process.argv.includes("--json"),
-      );
-      process.exitCode = exitStatusOf(error);
-    }
+    // Commander also throws after it has printed a help text or the version.
+    if (error instanceof CommanderError && (error.exitCode === 0 || error.code === "commander.help"))
+      process.exitCode = error.exitCode === 0 ? 0 : 2;
+    else await fail(error, program && chosenCommand(program));
   }
+}
+
+async function fail(thrown: unknown, command: Command | undefined): Promise<void> {
+  const error =
+    command && thrown instanceof CommanderError
+      ? (await import("./usage-error.ts")).usageError(thrown, command)
+      : thrown;
+  reportError(error, command ? fullName(command) : "heddle", process.argv.includes("--json"));
+  process.exitCode = exitStatusOf(error);
 }
 
 /** Removes the carriage return or byte-order mark that environment files saved on Windows leave on their values. */

@@ -77,7 +77,7 @@ test("each command has help, and refuses an unknown option with a message and st
     expect({ command, status: wrong.status, text: wrong.stderr }).toMatchObject({
       command,
       status: 2,
-      text: expect.stringContaining("error: "),
+      text: expect.stringContaining(`heddle: cannot run \`heddle ${command.join(" ")}\`: `),
     });
   }
 });

@@ -412,7 +412,7 @@ function adviceOn({ kind }: ApiAddress, errno: string): string {
     return "set the CA with --ca-file (`heddle ca show` prints the fabric's), and the name in the certificate with --tls-server-name";
   if (kind === "tls" && errno === "ECONNRESET")
     return "check that the server uses HTTPS, and whether it requires a client certificate (--client-cert)";
-  return "if Heddle is not running, start its systemd units or the command that ran here before; on a new machine, start it with `heddle up`";
+  return "if Heddle is not running, start its systemd units or the command that ran here before; on a new machine, run `heddle init` or `heddle join`";
 }
 
 function timedOut(method: string, path: string, timeoutMs: number): FabricError {

@@ -128,7 +128,7 @@ describe("the client", () => {
     await expect(client.status()).rejects.toMatchObject({
       code: "API_UNREACHABLE",
       message: expect.stringContaining(
-        "the command that ran here before; on a new machine, start it with `heddle up`",
+        "the command that ran here before; on a new machine, run `heddle init` or `heddle join`",
       ),
     });
     const nowhere = new ApiClient({ kind: "unix", path: "/nonexistent/api.sock" });

@@ -79,7 +79,7 @@ describe("without a process", () => {
   ])("%j says how to start one: status 3", (command) => {
     expect(heddle(...command)).toMatchObject({
       status: 3,
-      stderr: expect.stringContaining("start it with `heddle up`"),
+      stderr: expect.stringMatching(/^heddle: cannot reach the API at .*run `heddle init` or `heddle join`/),
     });
   });
 

@@ -99,7 +99,7 @@ export const apiCodes = {
   API_TIMEOUT: {},
   /**
    * The client cannot connect to the API. Heddle does not run, or it listens on another address.
-   * Fix: Start it as it ran before, on a new machine with `heddle up`; or name its address with `--http`.
+   * Fix: Start it as it ran before, or name its address with `--http`. On a new machine, run `heddle init` or `heddle join`.
    */
   API_UNREACHABLE: { exit: 3 },
   /**

@@ -53,8 +53,9 @@ export async function finish(options: GoneOptions): Promise<void> {
     "node keeps its addresses and rejoins",
     "nodes keep their addresses and rejoin",
   );
+  // A store that was lost or restored may not know these machines.
   const next = options.gone?.length
-    ? "\nRun `heddle forget NAME` for each machine that will not return."
+    ? "\nIf `heddle node ls` or `heddle server ls` still lists a machine that will not return, run `heddle forget NAME`."
     : "";
   print(options, report, () => `recovery finished: ${kept} within seconds${next}`);
 }

@@ -55,26 +55,21 @@ const reservedMeta = /^(heddle-|consul-|kubernetes-|external-source$)/i;
 /** These settings only affect how clients find the service itself. */
 const openMeta = /^heddle-(subset|panic-threshold|flap-damping|failover|prefer|virtual(-sticky|-ports)?)$/;
 
-type Holders = Pick<ReadonlyMap<string, KubernetesService>, "get">;
+type Holders = ReadonlyMap<string, KubernetesService>;
 type Ignore = (annotation: string, why: string) => void;
 
-/**
- * @param mayChooseAnyName false for a namespace whose names must end in `-NAMESPACE`
- * @param isPlanned false for a Service that counts only as the holder of its name
- */
+/** @param mayChooseAnyName false for a namespace whose names must end in `-NAMESPACE` */
 export function planCatalog(
   services: Iterable<KubernetesService>,
   mayChooseAnyName: (namespace: string) => boolean,
   tenants: TenantNames = new Set(),
-  isPlanned: (service: KubernetesService) => boolean = () => true,
 ): CatalogPlan {
   const entries: CatalogEntry[] = [];
   const notices: Notice[] = [];
-  const labelled = [...services].filter(({ sync }) => sync !== "false");
+  const labelled = oldestFirst(services).filter(({ sync }) => sync !== "false");
   // `a-b` in the namespace `c` and `a` in `b-c` have the same default name. The older Service keeps it.
-  const claims = Map.groupBy(labelled, defaultName);
-  const holders: Holders = { get: (name) => oldestFirst(claims.get(name) ?? [])[0] };
-  for (const service of oldestFirst(labelled.filter(isPlanned))) {
+  const holders = new Map(labelled.toReversed().map((service) => [defaultName(service), service]));
+  for (const service of labelled) {
     const warn = (reason: string, message: string) =>
       notices.push({ service, type: "Warning", reason, message });
     const ignore: Ignore = (annotation, why) => warn("InvalidAnnotation", `${annotation} is ignored: ${why}`);
@@ -88,17 +83,27 @@ export function planCatalog(
   return { entries, notices };
 }
 
+/** Returns the names through which a Service can affect the plan of another. */
+export function possibleNames(service: KubernetesService | undefined): readonly string[] {
+  return service ? [defaultName(service), requestedName(service) ?? []].flat() : [];
+}
+
+function requestedName({ annotations }: KubernetesService): string | undefined {
+  return annotations[keys.name]?.trim().toLowerCase();
+}
+
 function defaultName({ name, namespace }: KubernetesService): string {
   return `${name}-${namespace}`;
 }
 
 function chosenName(
-  { annotations, namespace }: KubernetesService,
+  service: KubernetesService,
   holders: Holders,
   mayChooseAnyName: (namespace: string) => boolean,
   ignore: Ignore,
 ): string | undefined {
-  const name = annotations[keys.name]?.trim().toLowerCase();
+  const { namespace } = service;
+  const name = requestedName(service);
   if (name === undefined) return undefined;
   const holder = holders.get(name);
   if (!dnsLabel.test(name))

@@ -48,14 +48,14 @@ async function open(
     ]),
     synced: true,
     current: true,
-    slices: () => new Map([["shop/web", cluster.slices]]),
+    slices: () => cluster.slices,
   };
   const sync = await CatalogSync.open({
     cluster: { name: "east", namespaces: watchOf([]) },
     endpoints,
     state,
     rights: { own: allRights, onChange: () => ignore },
-    goneAddresses: () => (address: Ip) => cluster.gone.includes(address),
+    isGone: (address: Ip) => cluster.gone.includes(address),
     journal,
     clock,
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
@@ -103,7 +103,8 @@ test("before the first list, a restarted agent drops only ended containers, and 
   await first.sync.close();
   await first.clock.advance(600_000);
   const { cluster, endpoints, sync, clock, hasAddresses } = await open(first.journal, first.clock);
-  Object.assign(endpoints, { synced: false, current: false, services: watchOf([]) });
+  Object.assign(endpoints, { synced: false, current: false });
+  endpoints.services.items.clear();
   cluster.gone = ["10.0.0.2"];
   sync.request();
   await hasAddresses("10.0.0.1");

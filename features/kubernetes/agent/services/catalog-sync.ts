@@ -3,10 +3,12 @@
  * no other node or cluster can remove them.
  *
  * Always holds: before the first whole lists, the instances of the journal stay, except those whose container is gone.
+ *
+ * Cost: a pass plans the Services that are due, and looks once at each instance of this node.
  */
 import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
-import type { Clock } from "../../../../base/clock/index.ts";
+import { type Clock, every } from "../../../../base/clock/index.ts";
 import { prefixed } from "../../../../base/errors/index.ts";
 import { type Problem, wordsOf } from "../../../../base/problems/index.ts";
 import type { TenantNames } from "../../../../base/tenancy/index.ts";
@@ -16,8 +18,9 @@ import { type AgentState, allRights, registrarMeta, type ServiceRecord } from ".
 import type { Store } from "../../../../store/index.ts";
 import { kubernetesLimits } from "../../client/limits.ts";
 import { countedInstances } from "../../declared.ts";
-import { DutyRunner } from "../../duty-runner.ts";
+import { DutyRunner, passLimits } from "../../duty-runner.ts";
 import { anyNameLabel, planCatalog } from "../../services/catalog-entries.ts";
+import { DueServices } from "../../services/due-services.ts";
 import type { NodeCluster } from "../part.ts";
 import { type Instance, planInstances } from "./plan-instances.ts";
 import type { ServiceEndpoints } from "./service-endpoints.ts";
@@ -28,8 +31,8 @@ export interface CatalogSyncOptions {
   readonly endpoints: Pick<ServiceEndpoints, "services" | "synced" | "current" | "slices">;
   readonly state: AgentState;
   readonly rights: RightsNow;
-  /** Returns a test for addresses of the fabric that no container of this node has. */
-  readonly goneAddresses: () => (address: Ip) => boolean;
+  /** Returns true for an address of the fabric that no container of this node has. */
+  readonly isGone: (address: Ip) => boolean;
   readonly tenants?: () => TenantNames;
   readonly journal: Store;
   readonly clock: Clock;
@@ -43,6 +46,7 @@ const storeAfterMs = 30_000;
 export class CatalogSync {
   readonly #options: CatalogSyncOptions;
   readonly #passes: DutyRunner;
+  readonly #due: DueServices;
   readonly #stops: readonly (() => void)[];
   /** Monotonic time of the start, or of the last confirmation. */
   #watchedAtMs: number;
@@ -56,22 +60,35 @@ export class CatalogSync {
   }
 
   private constructor(options: CatalogSyncOptions, confirmedAtMs: number | undefined) {
-    const { cluster, state, rights, clock, log } = options;
+    const { cluster, endpoints, state, rights, clock, log } = options;
     this.#options = options;
     this.#confirmedAtMs = confirmedAtMs;
     this.#watchedAtMs = clock.monotonicMs();
     const context = { cluster: cluster.name, clock, log };
     this.#passes = new DutyRunner("register the endpoints of Services", context, () => this.#pass());
     const isForeignChange = (id: string) => id.startsWith(sourcePrefix) && id !== this.#writing;
+    this.#due = new DueServices(endpoints.services.items);
+    const requestAll = () => this.request();
+    const healing = every(passLimits.dutyEveryMs, clock, requestAll);
     this.#stops = [
-      cluster.namespaces.onChange(this.request),
-      rights.onChange(this.request),
+      () => healing.cancel(),
+      endpoints.services.onChange((changes) => {
+        this.#due.follow(changes);
+        this.#passes.request();
+      }),
+      cluster.namespaces.onChange(requestAll),
+      rights.onChange(requestAll),
       // Restores an instance that a client has deregistered.
       state.onChange(({ sync }) => sync.removedServices?.some(isForeignChange) && this.request()),
     ];
   }
 
-  readonly request = (): void => this.#passes.request();
+  /** Plans these Services again; by default all, including those that only an instance still names. */
+  request(services?: readonly string[]): void {
+    const { endpoints, state } = this.#options;
+    this.#due.add(services ?? [...endpoints.services.items.keys(), ...syncedRecords(state).map(serviceOf)]);
+    this.#passes.request();
+  }
 
   /** Returns no row while this node has no instance. */
   components(): readonly ComponentStatus[] {
@@ -102,49 +119,55 @@ export class CatalogSync {
 
   /** A refused instance does not hold up the others. */
   async #pass(): Promise<"done"> {
-    const { state, goneAddresses, endpoints } = this.#options;
-    const desired = await this.#desired();
-    const isGone = goneAddresses();
-    const stays = ({ id, address, meta }: ServiceRecord) => {
-      const service = `${meta["kubernetes-namespace"]}/${meta["kubernetes-service"]}`;
-      if (desired && !endpoints.services.unreadable.has(service)) return desired.has(id);
+    const { state, isGone, endpoints } = this.#options;
+    const { keys, desired } = await this.#plan();
+    const stays = (record: ServiceRecord) => {
+      const { id, address } = record;
+      const service = serviceOf(record);
+      if (keys.has(service) && !endpoints.services.unreadable.has(service)) return desired.has(id);
       return !(isIp(address) && isGone(parseIp(address)));
     };
     const obsolete = syncedRecords(state).filter((record) => !stays(record));
-    const changed = [...(desired?.values() ?? [])].filter(
+    const changed = [...desired.values()].filter(
       ({ id, meta }) => state.service(id)?.meta[registrarMeta.digest] !== meta[registrarMeta.digest],
     );
     const errors: unknown[] = [];
-    const write = async (id: string, change: () => Promise<void>) => {
-      this.#writing = id;
-      await change().catch((error: unknown) => errors.push(error));
+    const write = async (instance: Instance | ServiceRecord, change: () => Promise<void>) => {
+      this.#writing = instance.id;
+      await change().catch((error: unknown) => {
+        errors.push(error);
+        this.#due.add([serviceOf(instance)]);
+      });
       this.#writing = undefined;
     };
     // New instances come first, so that a service whose pods are replaced never loses its name.
-    for (const instance of changed) await write(instance.id, () => state.registerService(instance));
-    for (const { id } of obsolete) await write(id, () => state.deregisterService(id));
+    for (const instance of changed) await write(instance, () => state.registerService(instance));
+    for (const record of obsolete) await write(record, () => state.deregisterService(record.id));
     await this.#confirm();
     if (errors.length > 0) throw errors[0];
     return "done";
   }
 
-  /** Returns the instances by ID; undefined before the first whole lists. */
-  async #desired(): Promise<ReadonlyMap<string, Instance> | undefined> {
-    const { cluster, endpoints, rights, goneAddresses } = this.#options;
+  /** Returns the due Services, and their instances by ID. Before the first whole lists, they stay due instead. */
+  async #plan(): Promise<{
+    readonly keys: ReadonlySet<string>;
+    readonly desired: ReadonlyMap<string, Instance>;
+  }> {
+    const { cluster, endpoints, rights, isGone } = this.#options;
     const isLabelled = endpoints.services.items.values().some(({ sync }) => sync === "true");
     const hasAcl = isLabelled && (await rights.own) !== allRights;
-    if (!endpoints.synced || (hasAcl && !cluster.namespaces.synced)) return undefined;
-    const slices = endpoints.slices(goneAddresses());
+    if (!endpoints.synced || (hasAcl && !cluster.namespaces.synced))
+      return { keys: new Set(), desired: new Map() };
+    const { keys, services } = this.#due.take();
     const { entries } = planCatalog(
-      endpoints.services.items.values(),
+      services,
       (namespace) => !hasAcl || cluster.namespaces.items.get(namespace)?.[anyNameLabel] === "true",
       this.#options.tenants?.(),
-      ({ key }) => slices.has(key),
     );
     const instances = entries.flatMap((entry) =>
-      planInstances(cluster.name, entry, slices.get(entry.service.key) ?? []),
+      planInstances(cluster.name, entry, endpoints.slices(entry.service.key, isGone)),
     );
-    return new Map(instances.map((instance) => [instance.id, instance]));
+    return { keys, desired: new Map(instances.map((instance) => [instance.id, instance])) };
   }
 
   #noteCurrent(): boolean {
@@ -165,4 +188,8 @@ export class CatalogSync {
       log.warn({ error }, "write the age of Kubernetes Services to the journal"),
     );
   }
+}
+
+function serviceOf({ meta }: Pick<Instance, "meta">): string {
+  return `${meta["kubernetes-namespace"]}/${meta["kubernetes-service"]}`;
 }

@@ -2,6 +2,7 @@
 import type { ComponentStatus } from "../../../../api/index.ts";
 import {
   agentPart,
+  connectionPart,
   dataplanePart,
   journalPart,
   registrationsPart,
@@ -16,6 +17,7 @@ export const kubernetesServicesPart = agentPart({
   name: "kubernetes services",
   needs: {
     cluster: kubernetesPart,
+    connection: connectionPart,
     journal: journalPart,
     registrations: registrationsPart,
     dataplane: dataplanePart,
@@ -24,7 +26,7 @@ export const kubernetesServicesPart = agentPart({
   },
   async open(
     { clock, log, teardown },
-    { cluster, journal, registrations: { state }, dataplane, addresses, rights },
+    { cluster, connection, journal, registrations: { state }, dataplane, addresses, rights },
   ) {
     if (!cluster) {
       // The node has left its cluster, so nothing would ever remove these.
@@ -43,6 +45,7 @@ export const kubernetesServicesPart = agentPart({
             cluster,
             state,
             dataplane,
+            fabric: connection.fabric,
             journal,
             clock,
             log,

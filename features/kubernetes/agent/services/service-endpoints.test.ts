@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { parseIp } from "../../../../base/addr/index.ts";
 import { kubernetesService } from "../../../../test/fixtures/kubernetes-service.ts";
 import type { WatchOptions } from "../../client/watch.ts";
 import { readSlice, serviceNameLabel } from "./endpoint-slice.ts";
@@ -30,5 +31,10 @@ test("only the slices of a LoadBalancer, or with an endpoint on this node, start
   expect(startsWork("web", "n1")).toBe(true);
   expect(startsWork("web", "n2"), "the pod has left this node").toBe(true);
   expect(startsWork("front", "n2")).toBe(true);
-  expect([...endpoints.slices(() => false).keys()]).toEqual(["shop/front"]);
+  expect(onChange).toHaveBeenCalledWith(["shop/front"]);
+  expect(endpoints.servicesAt([parseIp("10.0.0.1")])).toEqual(["shop/unlabelled"]);
+  expect(endpoints.slices("shop/unlabelled", () => false)).toMatchObject([
+    { local: [{ address: "10.0.0.1" }] },
+  ]);
+  expect(endpoints.slices("shop/unlabelled", () => true)).toMatchObject([{ local: [] }]);
 });

@@ -8,22 +8,23 @@
 import type { Ip } from "../../../../base/addr/index.ts";
 import { type KubernetesService, watchServices } from "../../client/objects/service.ts";
 import type { Watch } from "../../client/watch.ts";
+import { KeysByName } from "../../services/keys-by-name.ts";
 import type { NodeCluster } from "../part.ts";
 import { type EndpointSlice, readSlice, serviceNameLabel, slicesPath } from "./endpoint-slice.ts";
 
 export class ServiceEndpoints {
   readonly services: Watch<KubernetesService>;
   readonly #cluster: NodeCluster;
-  readonly #onChange: () => void;
+  readonly #onChange: (services: readonly string[]) => void;
   #slices: Watch<EndpointSlice> | undefined;
+  /** The slices by their Service, and by the addresses of their local endpoints. */
+  #index = new KeysByName();
 
-  constructor(cluster: NodeCluster, onChange: () => void) {
+  /** @param onChange gets the Services whose slices have changed, and is also called after their first list */
+  constructor(cluster: NodeCluster, onChange: (services: readonly string[]) => void) {
     this.#cluster = cluster;
     this.#onChange = onChange;
-    this.services = watchServices(cluster.client, () => {
-      this.#followServices();
-      onChange();
-    });
+    this.services = watchServices(cluster.client, () => this.#followServices());
   }
 
   /** False until the first whole lists. A missing endpoint may exist until then. */
@@ -35,17 +36,19 @@ export class ServiceEndpoints {
     return this.services.current && (this.#slices?.current ?? true);
   }
 
-  /** Returns the slices that concern this node by Service, without the local endpoints whose container is gone. */
-  slices(isGone: (address: Ip) => boolean): ReadonlyMap<string, readonly EndpointSlice[]> {
+  /** Returns the slices of a Service, without the local endpoints whose container is gone. */
+  slices(service: string, isGone: (address: Ip) => boolean): readonly EndpointSlice[] {
     const running = (some: EndpointSlice["local"]) => some.filter(({ address }) => !isGone(address));
-    const slices = [...(this.#slices?.items.values() ?? [])]
-      .filter((slice) => this.#concernsNode(slice))
-      .map((slice) => ({
-        ...slice,
-        local: running(slice.local),
-        localDraining: running(slice.localDraining),
-      }));
-    return Map.groupBy(slices, ({ service }) => service);
+    return this.#find([service]).map((slice) => ({
+      ...slice,
+      local: running(slice.local),
+      localDraining: running(slice.localDraining),
+    }));
+  }
+
+  /** Returns the Services that have a local endpoint at one of the addresses. */
+  servicesAt(addresses: Iterable<Ip>): readonly string[] {
+    return this.#find(addresses).map(({ service }) => service);
   }
 
   stop(): void {
@@ -53,9 +56,17 @@ export class ServiceEndpoints {
     this.#slices?.stop();
   }
 
-  #concernsNode(slice: EndpointSlice | undefined): boolean {
-    const service = slice && this.services.items.get(slice.service);
-    return service !== undefined && (service.loadBalancer !== undefined || slice?.local.length !== 0);
+  /** The order is the same after a restart, because the digest of an instance can depend on it. */
+  #find(names: Iterable<string>): readonly EndpointSlice[] {
+    return this.#index
+      .keysOf(names)
+      .toSorted()
+      .flatMap((key) => this.#slices?.items.get(key) ?? []);
+  }
+
+  #concernsNode(slice: EndpointSlice): boolean {
+    const service = this.services.items.get(slice.service);
+    return service !== undefined && (service.loadBalancer !== undefined || slice.local.length > 0);
   }
 
   #followServices(): void {
@@ -64,6 +75,7 @@ export class ServiceEndpoints {
     if (items.size === 0) {
       this.#slices?.stop();
       this.#slices = undefined;
+      this.#index = new KeysByName();
       return;
     }
     let isListed = false;
@@ -72,10 +84,19 @@ export class ServiceEndpoints {
       labelSelector: serviceNameLabel,
       read: (object) => readSlice(object, node),
       onChange: (changes) => {
-        const slices = changes.flatMap(({ before, after }) => [before, after]);
-        if (!isListed || slices.some((slice) => this.#concernsNode(slice))) this.#onChange();
+        for (const { key, before, after } of changes) this.#index.move(key, namesOf(before), namesOf(after));
+        const changed = changes
+          .flatMap(({ before, after }) => [before, after])
+          .flatMap((slice) => (slice && this.#concernsNode(slice) ? [slice.service] : []));
+        if (!isListed || changed.length > 0) this.#onChange(changed);
         isListed = true;
       },
     });
   }
+}
+
+function namesOf(slice: EndpointSlice | undefined): readonly string[] {
+  return slice
+    ? [slice.service, ...[...slice.local, ...slice.localDraining].map(({ address }) => address)]
+    : [];
 }

@@ -7,7 +7,7 @@ import * as z from "zod";
 import { type Family, type Ip, isIp, parseIp } from "../../../../base/addr/index.ts";
 import { compareText } from "../../../../base/text/index.ts";
 import type { KubernetesClient } from "../client.ts";
-import type { Watch } from "../watch.ts";
+import type { Change, Watch } from "../watch.ts";
 import { readShape } from "./object.ts";
 
 const servicesPath = "/api/v1/services";
@@ -121,8 +121,15 @@ export function readService(object: unknown): KubernetesService | undefined {
   };
 }
 
-export function watchServices(client: KubernetesClient, onChange: () => void): Watch<KubernetesService> {
+export function watchServices(
+  client: KubernetesClient,
+  onChange: (changes: readonly Change<KubernetesService>[]) => void,
+): Watch<KubernetesService> {
   return client.watch({ path: servicesPath, read: readService, onChange });
+}
+
+export function concernsLoadBalancer({ before, after }: Change<KubernetesService>): boolean {
+  return (before?.loadBalancer ?? after?.loadBalancer) !== undefined;
 }
 
 /** Returns the name under which the Service holds its public addresses. */

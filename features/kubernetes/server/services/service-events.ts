@@ -20,13 +20,20 @@ const repeatAfterMs = 30 * 60_000;
 /** Maximum number of Events per Service at one time; the others follow as these are resolved. */
 const eventsPerServiceMax = 8;
 
+interface Reported {
+  readonly notice: Notice;
+  /** Monotonic. */
+  writtenAtMs?: number;
+}
+
 export class ServiceEvents {
   readonly #client: DutyContext["client"];
   readonly #clock: Clock;
   readonly #passes: DutyRunner;
-  /** Monotonic time at which each current notice was written. */
-  readonly #written = new Map<string, number>();
-  #notices: ReadonlyMap<string, Notice> = new Map();
+  /** By Service, and then by its UID and the message. */
+  readonly #notices = new Map<string, ReadonlyMap<string, Reported>>();
+  /** The warnings, and the other notices until they are written. */
+  readonly #open = new Set<Reported>();
 
   constructor(context: Pick<DutyContext, "client" | "cluster" | "clock" | "log">) {
     this.#client = context.client;
@@ -34,17 +41,24 @@ export class ServiceEvents {
     this.#passes = new DutyRunner("write the Events of Services", context, () => this.#pass());
   }
 
-  /** Replaces all notices. */
-  set(notices: readonly Notice[]): void {
-    const byService = Map.groupBy(notices, ({ service }) => service.uid);
-    const kept = [...byService.values()].flatMap((own) => own.slice(0, eventsPerServiceMax));
-    this.#notices = new Map(kept.map((notice) => [`${notice.service.uid} ${notice.message}`, notice]));
-    for (const key of this.#written.keys()) if (!this.#notices.has(key)) this.#written.delete(key);
-    this.#passes.request();
+  /** Replaces the notices of one Service. */
+  set(key: string, notices: readonly Notice[]): void {
+    const before = this.#notices.get(key);
+    const after = new Map<string, Reported>();
+    for (const notice of notices.slice(0, eventsPerServiceMax)) {
+      const id = `${notice.service.uid} ${notice.message}`;
+      after.set(id, before?.get(id) ?? { notice });
+    }
+    for (const [id, reported] of before ?? []) if (!after.has(id)) this.#open.delete(reported);
+    if (after.size > 0) this.#notices.set(key, after);
+    else this.#notices.delete(key);
+    const added = [...after].filter(([id]) => !before?.has(id));
+    for (const [, reported] of added) this.#open.add(reported);
+    if (added.length > 0) this.#passes.request();
   }
 
   problems(): readonly Fault[] {
-    const warnings = [...this.#notices.values()].filter(({ type }) => type === "Warning");
+    const warnings = [...this.#open].map(({ notice }) => notice).filter(({ type }) => type === "Warning");
     return [
       ...warnings.map(({ service, message, fix = "correct that Service with kubectl" }) =>
         prefixed(`Service ${service.key}: `, faultOfMessage({ message, fix })),
@@ -54,20 +68,21 @@ export class ServiceEvents {
   }
 
   close(): Promise<void> {
-    this.#notices = new Map();
+    this.#open.clear();
     return this.#passes.close();
   }
 
   async #pass(): Promise<"done"> {
     const errors: unknown[] = [];
-    for (const [key, notice] of this.#notices) {
+    for (const reported of this.#open) {
       const nowMs = this.#clock.monotonicMs();
-      const writtenAtMs = this.#written.get(key);
-      const isDue =
-        writtenAtMs === undefined || (notice.type === "Warning" && nowMs - writtenAtMs >= repeatAfterMs);
-      if (!isDue || !this.#notices.has(key)) continue;
+      const { notice, writtenAtMs = Number.NEGATIVE_INFINITY } = reported;
+      if (nowMs - writtenAtMs < repeatAfterMs) continue;
       await this.#write(notice).then(
-        () => this.#written.set(key, nowMs),
+        () => {
+          reported.writtenAtMs = nowMs;
+          if (notice.type !== "Warning") this.#open.delete(reported);
+        },
         (error: unknown) => {
           // A namespace whose quota refuses Events must not hold up the others.
           if (isFabricError(error, "KUBERNETES_UNAVAILABLE")) throw error;

@@ -99,6 +99,29 @@ describe("an alias of its own node", () => {
     expect(db?.reports.at(-1)).toBe("passing: No checks found.");
   });
 
+  test("settles a chain of any length at once, and gives a circle a few updates per second", async () => {
+    const { state, clock } = await setUp();
+    const source = aliasSource({ node: "n1", state, clock, ask: vi.fn() });
+    const names = Array.from({ length: 30 }, (_, at) => `s${at}`);
+    for (const name of names)
+      await state.registerService({ name, checks: [{ id: name, probe: { kind: "none" } }] });
+    const reported = vi.fn((id: string, status: CheckStatus, output: string) =>
+      state.setStatus(id, status, output),
+    );
+    const link = (id: string, service: string) =>
+      onTestFinished(
+        source(id, { kind: "alias", service }, (status, output) => reported(id, status, output)),
+      );
+    for (let at = names.length - 1; at > 0; at--) link(`s${at}`, `s${at - 1}`);
+    state.setStatus("s0", "passing", "");
+    expect(state.checksOf("s29").map(({ record }) => record.status)).toEqual(["passing"]);
+    link("s0", "s29");
+    reported.mockClear();
+    state.setStatus("s0", "critical", "down");
+    expect(reported.mock.calls.length).toBeGreaterThanOrEqual(names.length);
+    expect(reported.mock.calls.length).toBeLessThanOrEqual(4 * names.length);
+  });
+
   test("sends no updates after it was stopped", async () => {
     const { state, follow } = await setUp();
     const { reports, stop } = follow({ node: "N1", service: "db" });

@@ -25,7 +25,7 @@ export interface AliasOptions {
 export const aliasNodesMax = 64;
 const waitText = "60s";
 const retryMs = 5000;
-/** Aliases on this node may follow each other in a circle. After this many rounds of updates, the rest waits. */
+/** Aliases on this node may follow each other in a circle. After this many updates of one service's aliases, further ones wait. */
 const roundsMax = 4;
 const nextRoundsMs = 1000;
 
@@ -121,7 +121,7 @@ function localFollowers(
   };
   /** By the service that they follow. */
   const followers = new Map<string, Set<Follower>>();
-  let due = new Set<string>();
+  const due = new Set<string>();
   let unsubscribe: (() => void) | undefined;
   let isUpdating = false;
   let later: Timer | undefined;
@@ -130,10 +130,15 @@ function localFollowers(
     later?.cancel();
     isUpdating = true;
     try {
-      for (let round = 0; round < roundsMax && due.size > 0; round++) {
-        const serviceIds = due.has("") ? [...followers.keys()] : due;
-        due = new Set();
-        for (const id of serviceIds) for (const follower of followers.get(id) ?? []) follower.update(seen);
+      const rounds = new Map<string, number>();
+      // The iteration includes the services that become due meanwhile, so a chain of any length settles at once.
+      for (const id of due) {
+        const round = rounds.get(id) ?? 0;
+        if (round === roundsMax) continue;
+        rounds.set(id, round + 1);
+        if (id === "") for (const each of followers.keys()) due.add(each);
+        due.delete(id);
+        for (const follower of followers.get(id) ?? []) follower.update(seen);
       }
       if (due.size > 0) later = clock.setTimer(nextRoundsMs, guarded("update alias checks", updateDue));
     } finally {

@@ -1,10 +1,11 @@
 /**
- * Finds the peer groups and port groups of an endpoint. The result for a pod is kept until the pod or the policies
+ * Finds the peer groups and port groups of an endpoint. The result for a pod is kept until the pod or the groups
  * change, so a changed label costs one lookup, whatever the number of pods.
  */
 import type { NetworkPolicy } from "./network-policy.ts";
 import {
   egressPortsOf,
+  groupIdsOf,
   type PeerCandidate,
   type PeerGroup,
   peerGroupsOf,
@@ -21,6 +22,7 @@ export interface PortMembership {
 }
 
 const indexes = new WeakMap<readonly NetworkPolicy[], GroupIndex>();
+let latest: { readonly ids: string; readonly index: GroupIndex } | undefined;
 
 export class GroupIndex {
   readonly #byId: ReadonlyMap<string, PeerGroup>;
@@ -29,11 +31,13 @@ export class GroupIndex {
   readonly #ports: ReadonlyMap<string, string>;
   readonly #ofPods = new WeakMap<Pod, readonly string[]>();
 
-  /** Returns the same index for the same list. */
+  /** Returns the same index for the same list, and for the next list if it names the same groups: an ID is the hash of its group. */
   static of(policies: readonly NetworkPolicy[]): GroupIndex {
-    const index = indexes.get(policies) ?? new GroupIndex(policies);
-    indexes.set(policies, index);
-    return index;
+    return indexes.getOrInsertComputed(policies, () => {
+      const ids = policies.flatMap(groupIdsOf).join();
+      if (latest?.ids !== ids) latest = { ids, index: new GroupIndex(policies) };
+      return latest.index;
+    });
   }
 
   private constructor(policies: readonly NetworkPolicy[]) {

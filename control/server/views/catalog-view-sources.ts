@@ -17,19 +17,26 @@ import { RefreshPace } from "./refresh-pace.ts";
 import { type Items, nodeItems, serviceItems } from "./service-items.ts";
 import type { ViewFeed, ViewSink, ViewSource } from "./view-source.ts";
 
+interface OpenView {
+  readonly recompute: () => void;
+  ignores?: ReturnType<ViewReader>["ignores"];
+}
+
 export function catalogViewSources(
   registry: RegistryReads,
   clock: Clock,
   federation?: Federation,
 ): readonly ViewSource[] {
-  const openViews = new Map<string, Set<() => void>>();
+  const openViews = new Map<string, Set<OpenView>>();
   const dirty = new Set<string>();
   const pace = new RefreshPace(clock, () => {
     const keys = [...dirty];
     dirty.clear();
     // Collected first, because a view may leave a topic and join it again while it is computed.
-    const affected = new Set(keys.flatMap((key) => [...(openViews.get(key) ?? [])]));
-    for (const recompute of affected) recompute();
+    const affected = keys.flatMap((key) =>
+      [...(openViews.get(key) ?? [])].filter((view) => !view.ignores?.(key)),
+    );
+    for (const { recompute } of new Set(affected)) recompute();
   });
   const mark = (topics: Iterable<string>) => {
     for (const topic of topics) if (openViews.has(topic)) dirty.add(topic);
@@ -45,18 +52,20 @@ export function catalogViewSources(
     let isClosed = false;
     const recompute = () => {
       if (isClosed) return;
-      const { topics, federationTopics = [], items } = read();
+      const { topics, federationTopics = [], items, ignores } = read();
+      view.ignores = ignores;
       follow([...topics.map(topicKey), ...federationTopics]);
       sink.load(Math.max(1, ...topics.map((topic) => registry.indexOf(topic))), items);
     };
+    const view: OpenView = { recompute };
     const follow = (next: readonly string[]) => {
       for (const key of keys) {
         const views = openViews.get(key);
-        views?.delete(recompute);
+        views?.delete(view);
         if (views?.size === 0) openViews.delete(key);
       }
       keys = next;
-      for (const key of keys) openViews.set(key, (openViews.get(key) ?? new Set()).add(recompute));
+      for (const key of keys) openViews.set(key, (openViews.get(key) ?? new Set()).add(view));
     };
     recompute();
     return {

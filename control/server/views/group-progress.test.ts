@@ -2,7 +2,13 @@ import { expect, test, vi } from "vitest";
 import { tenantsPrefix } from "../../../base/tenancy/index.ts";
 import { instanceOf } from "../../../daemon/process/view-answers.ts";
 import { groupIdsOf, groupsDigest, policyOf, policyShape } from "../../../policy/index.ts";
-import { evaluatedGroups, NetworkPolicyWriter, Registry, RegistryWriter } from "../../../registry/index.ts";
+import {
+  evaluatedGroups,
+  NetworkPolicyWriter,
+  Registry,
+  RegistryWriter,
+  topicKey,
+} from "../../../registry/index.ts";
 import { MemoryStore, putRecord } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { nodeRecord } from "../../../test/fixtures/api.ts";
@@ -39,6 +45,7 @@ async function open() {
     clock,
     policies,
     whenReported: (tenant?: string) => whenGroupsReported(registry, clock, tenant),
+    read,
     progress: () => JSON.parse(read().items.get(groupProgressKey) ?? "null"),
     addTenant: async (name: string) =>
       registry.applied((await store.txn({ success: [putRecord(tenantsPrefix + name, {})] })).revision),
@@ -78,6 +85,23 @@ test("a group awaits each node until it has reported a version of the policies t
   expect(progress().awaited).toEqual([]);
   await policies.delete("default", "web");
   expect(progress()).toBeNull();
+});
+
+test("a group ignores changed policies unless they name it first or last, or it awaits a node", async () => {
+  const { policies, read, join, report } = await open();
+  await join("n1");
+  const isIgnored = async (change: () => Promise<void>) => {
+    const { ignores } = read();
+    await change();
+    expect(ignores?.(topicKey({ kind: "nodes" }))).toBe(false);
+    return ignores?.(topicKey({ kind: "networkPolicies" }));
+  };
+  expect(await isIgnored(() => policies.put([admitting("db")]))).toBe(true);
+  expect(await isIgnored(() => policies.put([admitting("web")]))).toBe(false);
+  expect(await isIgnored(() => policies.delete("default", "db"))).toBe(false);
+  await report("n1", "web");
+  expect(await isIgnored(() => policies.put([admitting("db")]))).toBe(true);
+  expect(await isIgnored(() => policies.delete("default", "web"))).toBe(false);
 });
 
 test("a reader that takes the progress for an instance finds no address in it", async () => {

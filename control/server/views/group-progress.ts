@@ -5,7 +5,8 @@
  *
  * Always holds: the item exists only while a policy names the group, and meanwhile a node that has reported stays reported.
  *
- * Cost: one look at each node that has not reported yet, per refresh. A complete group follows only the policies.
+ * Cost: one look at each node that has not reported yet, per refresh. A complete group is read again only when its
+ * members change, or when its last policy goes.
  */
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { tenantOfNetworkName } from "../../../base/tenancy/index.ts";
@@ -32,6 +33,7 @@ const namedNodesMax = 3;
 const digestsMax = 64;
 
 const policiesTopic: Topic = { kind: "networkPolicies" };
+const policiesKey = topicKey(policiesTopic);
 const reportsTopic: Topic = { kind: "service", name: evaluatedGroups.service };
 
 /**
@@ -82,10 +84,14 @@ export class GroupProgress {
     return () => {
       const { topics, items } = members();
       const { ids, digest } = storedGroups(this.#registry);
+      const ignores = (topic: string) =>
+        topic === policiesKey &&
+        !missing?.length &&
+        storedGroups(this.#registry).ids.has(group) === (missing !== undefined);
       if (!ids.has(group)) {
         missing = undefined;
         digests.clear();
-        return { topics: [...topics, policiesTopic], items };
+        return { topics: [...topics, policiesTopic], items, ignores };
       }
       digests.add(digest);
       missing = (missing ?? this.#registry.nodes().map(({ name }) => name)).filter((node) => {
@@ -100,6 +106,7 @@ export class GroupProgress {
       return {
         topics: [...topics, policiesTopic, ...awaited],
         items: new Map(items).set(groupProgressKey, JSON.stringify(this.#itemOf(missing))),
+        ignores,
       };
     };
   }

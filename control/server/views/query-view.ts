@@ -22,6 +22,8 @@ export type ViewReader = () => {
   readonly topics: readonly Topic[];
   readonly federationTopics?: readonly string[];
   readonly items: Items;
+  /** Returns true if the change of this topic has left the content as it is. */
+  readonly ignores?: (topic: string) => boolean;
 };
 
 export function queryReader(registry: RegistryReads, name: string, datacenters?: Datacenters): ViewReader {

@@ -1,7 +1,9 @@
 /** How a node reads the `fabric` view. */
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseMac } from "../../../base/addr/index.ts";
-import { mustChangeMac, readFabricView } from "./fabric-view.ts";
+import type { ViewChange } from "../../../control/index.ts";
+import { FabricPosition, mustChangeMac, readFabricView } from "./fabric-view.ts";
 
 const mac = "02:00:00:00:00:01";
 const view = (...nodes: readonly (readonly [name: string, mac: string, epoch: number])[]) =>
@@ -10,6 +12,27 @@ const view = (...nodes: readonly (readonly [name: string, mac: string, epoch: nu
       nodes.map(([name, vtepMac, epoch]) => [`catalog/nodes/${name}`, { name, fabric: { vtepMac, epoch } }]),
     ),
   );
+
+test("the view follows all changes, and stays the same object when only a policy changes", () => {
+  const items = new Map<string, unknown>();
+  let notify = (_: ViewChange) => {};
+  const fabric = { ready: true, items, onChange: (listener: typeof notify) => (notify = listener) };
+  const position = new FabricPosition(fabric as never, { name: "a" } as never);
+  const put = (key: string, record: unknown) => {
+    if (record === null) items.delete(key);
+    else items.set(key, record);
+    notify({ puts: new Map(record === null ? [] : [[key, record]]), deletes: record === null ? [key] : [] });
+    return position.view;
+  };
+  expect(put("network-policies/shop/p", {})).toBe(put("network-policies/shop/p", null));
+  const key = fc.constantFrom("network-policies/shop/p", "catalog/nodes/a");
+  fc.assert(
+    fc.property(key, fc.constantFrom<unknown>({ name: "a" }, "damaged", null), (...change) => {
+      expect(put(...change)).toEqual(readFabricView(items));
+    }),
+    { seed: 97 },
+  );
+});
 
 describe("mustChangeMac()", () => {
   const self = (name: string) => ({ name, vtepMac: parseMac(mac) });

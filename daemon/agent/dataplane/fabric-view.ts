@@ -38,6 +38,7 @@ import {
   hasGuard,
   type NodeRecord,
   nodesPrefix,
+  parsePolicyKey,
 } from "../../../registry/index.ts";
 import { levelKey, levels } from "../../../store/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
@@ -88,8 +89,10 @@ export class FabricPosition {
   constructor(fabric: ViewHandle, self: FabricSelf) {
     this.#fabric = fabric;
     this.#self = self;
-    fabric.onChange(() => {
-      this.#view = undefined;
+    fabric.onChange(({ puts, deletes }) => {
+      // Of policies, the view has only the number of damaged records.
+      const isIntact = this.#view?.damaged === 0 && puts.values().every((record) => record instanceof Object);
+      if (!isIntact || ![...puts.keys(), ...deletes].every(parsePolicyKey)) this.#view = undefined;
     });
   }
 
@@ -97,7 +100,7 @@ export class FabricPosition {
     return this.#self;
   }
 
-  /** The same object until the fabric changes. */
+  /** The same object until something else than a policy changes in the fabric. */
   get view(): FabricView {
     if (this.#fabric.ready) this.#view ??= readFabricView(this.#fabric.items);
     return this.#view ?? emptyFabricView;

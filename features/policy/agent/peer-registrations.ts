@@ -93,7 +93,7 @@ export class PeerRegistrations {
     const report = this.#report;
     const before = this.#published.policies;
     this.#published = published;
-    if (published.policies !== before) this.#policiesChanged(before);
+    if (GroupIndex.of(before) !== GroupIndex.of(published.policies)) this.#policiesChanged(before);
     this.#evaluate(this.#report !== report);
   }
 

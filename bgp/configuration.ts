@@ -93,6 +93,7 @@ export function birdConfiguration(
   overrides: readonly NextHopOverride[] = [],
 ): string {
   const { routerId, families, peerings } = desired;
+  const byPeer = Map.groupBy(overrides, ({ peer }) => peer);
   const usesBfd = peerings.some(({ bfd }) => bfd);
   return [
     "# Written by Heddle. Changes are lost.",
@@ -104,7 +105,7 @@ export function birdConfiguration(
     `protocol direct { ${families.map((family) => `ipv${family};`).join(" ")} }`,
     ...(usesBfd ? [bfdOfLinks] : []),
     ...families.flatMap((family) => familyTables(family, place, desired)),
-    ...peerings.map((peering) => session(peering, desired, place, overrides)),
+    ...peerings.map((peering) => session(peering, desired, place, byPeer.get(peering.address))),
     "",
   ].join("\n");
 }
@@ -171,7 +172,7 @@ function session(
   peering: Peering,
   { families, isReplaceable }: SpeakerDesired,
   place: ConfigurationPlace,
-  overrides: readonly NextHopOverride[],
+  overrides: readonly NextHopOverride[] = [],
 ): string {
   const { id, name, address, source, as, localAs, password, bfd, isOnLink, holdTimeSeconds, ttlSecurity } =
     peering;
@@ -184,7 +185,7 @@ function session(
       exported(
         family,
         place,
-        overrides.find((each) => each.peer === address && each.family === family),
+        overrides.find((each) => each.family === family),
       ),
       ...(isRecursive(peering) ? ["gateway recursive;", ...tables] : []),
       ...(family === 4 ? ["extended next hop on;"] : []),

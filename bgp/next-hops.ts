@@ -39,13 +39,12 @@ export function withOverrides(
   sessions: readonly BgpSession[],
   overrides: readonly NextHopOverride[],
 ): readonly BgpSession[] {
+  const byPeer = Map.groupBy(overrides, ({ peer }) => peer);
   return sessions.map((session) => ({
     ...session,
     families: session.families.map((each) => {
       const { nextHop: _, ...rest } = each;
-      const override = overrides.find(
-        ({ peer, family }) => peer === session.address && family === each.family,
-      );
+      const override = byPeer.get(session.address)?.find(({ family }) => family === each.family);
       return override ? { ...rest, ...(override.address && { nextHop: override.address }) } : each;
     }),
   }));

@@ -1,6 +1,6 @@
 /** The CPU time of one operation of each feature, at a usual size and at ten times that. */
 import { run } from "../lab/command.ts";
-import { addresses, aliases, checks, instances, tenantChecks } from "./growth/agent-parts.ts";
+import { addresses, aliases, checks, httpChecks, instances, tenantChecks } from "./growth/agent-parts.ts";
 import { bgp, wireguard } from "./growth/core-parts.ts";
 import { kubernetes } from "./growth/kubernetes-part.ts";
 import { containers, federation, peers } from "./growth/network-parts.ts";
@@ -12,6 +12,7 @@ import { type BenchResult, type BenchRow, machine } from "./result.ts";
 
 const parts = {
   checks,
+  http_checks: httpChecks,
   aliases,
   tenant_checks: tenantChecks,
   addresses,

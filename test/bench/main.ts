@@ -153,7 +153,7 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "the CPU time of one operation of each feature, at a usual size and at ten times that",
     options: {
       parts:
-        "checks,aliases,tenant_checks,addresses,instances,catalog,tokens,sessions,queries,tenants,peers,containers,federation,kubernetes,wireguard,bgp",
+        "checks,http_checks,aliases,tenant_checks,addresses,instances,catalog,tokens,sessions,queries,tenants,peers,containers,federation,kubernetes,wireguard,bgp",
       "profile-dir": "DIR",
     },
     measure: async (options) => (await import("./growth.ts")).measureGrowth(options),

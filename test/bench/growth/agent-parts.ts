@@ -1,6 +1,12 @@
 /** The workloads of an agent: its checks, service addresses, and one large service. */
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock } from "../../../base/clock/index.ts";
+import { exchangeUdp, ownCodec } from "../../../dns/client/exchange.ts";
 import { queryDns } from "../../../dns/client/query.ts";
+import { emptyMessage } from "../../../dns/wire/message.ts";
+import { classIn, typeNumbers } from "../../../dns/wire/numbers.ts";
 import { addTenant, addToken, root, withUp } from "./up.ts";
 import type { Part } from "./workload.ts";
 
@@ -28,6 +34,34 @@ export const checks: Part = (measure) =>
     const { client } = await addToken("app", 'service_prefix "a-" { policy = "write" }');
     await measure({ size: 200, pids: [pid], ...ttlWorkload(client, addressOf(0)) });
   });
+
+/** Each check runs every 5 s. An operation is the next ten probes of all checks. */
+export const httpChecks: Part = async (measure) => {
+  const failing = new Set<string>();
+  let isFlapping = false;
+  let hasGrown = false;
+  await using target = createServer(({ url = "" }, response) => {
+    const hasFailed = failing.delete(url);
+    if (isFlapping && !hasFailed) failing.add(url);
+    response.writeHead(failing.has(url) ? 503 : 200).end();
+  });
+  await once(target.listen(8080, "127.0.0.1"), "listening");
+  const add = (at: number) => {
+    hasGrown = true;
+    const Check = { HTTP: `http://127.0.0.1:8080/${at}`, Interval: "5s", Status: "passing" };
+    return root("PUT agent/service/register", { Name: `s${at}`, Check });
+  };
+  const probes = (flaps: boolean) => async () => {
+    // The first result of a check is a change, and so is its first after the flapping.
+    const isNew = isFlapping !== flaps || hasGrown;
+    isFlapping = flaps;
+    hasGrown = false;
+    if (isNew) await sleep(6000);
+    for (let probe = 0; probe < 10; probe++) await once(target, "request");
+  };
+  const single = { steady: probes(false), flapping: probes(true) };
+  await withUp(({ pid }) => measure({ size: 200, pids: [pid], add, single, isNeverIdle: true }));
+};
 
 /** A tenant gets a quarter of the 4,096 checks of a node. */
 export const tenantChecks: Part = (measure) =>
@@ -74,29 +108,41 @@ export const addresses: Part = (measure) =>
     }),
   );
 
-/** One service with an address. A change moves its slots, and the next DNS answer is chosen among all instances. */
+/**
+ * One service with an address. A change moves its slots, and the next DNS answer is chosen among all instances. An answer
+ * over TCP lists all of them, and one over UDP those that fit.
+ */
 export const instances: Part = (measure) =>
   withUp(async ({ pid }) => {
     const anonymous = "00000000-0000-0000-0000-000000000002";
     await root(`PUT acl/token/${anonymous}`, { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] });
     await root("POST query", { Name: "nearest", Service: { Service: "web", Near: "_agent" } });
-    const dig = async (type: string, tcp = false) => {
+    const dig = async (type: string) => {
       const { answers } = await queryDns({
         server: "127.0.0.1",
         port: 8600,
         name: "web.service.consul",
         type,
-        tcp,
+        tcp: true,
       });
       if (answers.length === 0) throw new Error(`no ${type} record for web.service.consul`);
+    };
+    const questions = [{ name: "web.service.consul", type: typeNumbers.A, class: classIn }];
+    const digUdp = async () => {
+      const options = { timeoutMs: 3000, clock: systemClock, codec: ownCodec };
+      const server = { address: "127.0.0.1", port: 8600 };
+      const { answers } = await exchangeUdp(server, { ...emptyMessage, questions }, options);
+      if (answers.length === 0) throw new Error("no A record for web.service.consul");
     };
     await measure({
       size: 100,
       pids: [pid],
       add: (at) => registerBalanced("web", at),
-      single: { dns: () => dig("A") },
+      single: { dns_udp: digUdp },
       whole: {
-        flip_and_dns: (round) => flipBalanced("web", round).then(() => dig("SRV", true)),
+        dns_tcp: () => dig("A"),
+        flip_and_udp: (round) => flipBalanced("web", round).then(digUdp),
+        flip_and_dns: (round) => flipBalanced("web", round).then(() => dig("SRV")),
         query: () => root("GET query/nearest/execute"),
       },
     });

@@ -51,6 +51,7 @@ export const bgp: Part = (measure) => {
     refused: [],
     precedence: { hostRoutes: [], laterRoutes: [], ownBlocks: [], essential: [], pools: [] },
   };
+  const addresses = [{ ip: parseIp("198.19.0.1"), prefix: 24, scope: 0, linkIndex: 2 }];
   let text = "";
   const pass = () => {
     const planned = peeringsOf([{ name: "mesh", as: 64_512, localAs: 64_512 }], self, nodes, () => true);
@@ -58,12 +59,15 @@ export const bgp: Part = (measure) => {
     const shown = peerings.flatMap(({ id }) => [
       `${id} BGP --- up 1797617377 Established`,
       "  BGP state: Established",
+      "  Source address: 198.19.0.1",
       "  Channel ipv4",
       "    Routes: 1 imported, 1 exported, 1 preferred",
     ]);
     const sessions = readSessions(shown, peerings);
-    withOverrides(sessions, nextHopOverrides(sessions, []));
-    text = birdConfiguration({ ...desired, peerings }, place, []);
+    // No session has a next hop, as when the node gets an address after BIRD has started.
+    const overrides = nextHopOverrides(sessions, addresses);
+    withOverrides(sessions, overrides);
+    text = birdConfiguration({ ...desired, peerings }, place, overrides);
   };
   const add = (at: number) => nodes.push({ name: `n${at}`, zone: "default", underlay: underlayOf(at) });
   return measure({ size: 30, pids, add, whole: { join: pass } });

@@ -17,11 +17,19 @@ interface Stored {
   readonly [field: string]: unknown;
 }
 
+interface Written {
+  readonly status?: unknown;
+  readonly reason?: string;
+  readonly involvedObject?: { readonly name: string };
+}
+
 class ApiServer {
   /** By `RESOURCE/NAME`. */
   readonly #objects = new Map<string, Stored>();
   readonly #watches = new Map<ServerResponse, string>();
   #version = 1;
+  /** The reason and the Service of each Event, such as `Synced s1`. */
+  readonly reported = new Set<string>();
 
   put(resource: string, { metadata, ...rest }: Stored): void {
     const common = { namespace: "shop", uid: metadata.name, creationTimestamp: "2020-01-01T00:00:00Z" };
@@ -39,7 +47,8 @@ class ApiServer {
       .flatMap(([key, object]) => (key.startsWith(`${resource}/`) ? [object] : []));
     if (request.method !== "GET") {
       const service = resource === "status" ? this.#objects.get(`services/${name}`) : undefined;
-      const { status } = (await json(request)) as { readonly status?: unknown };
+      const { status, reason, involvedObject } = (await json(request)) as Written;
+      if (involvedObject) this.reported.add(`${reason} ${involvedObject.name}`);
       if (service) this.put("services", { ...service, status });
       response.end("{}");
     } else if (searchParams.has("watch")) {
@@ -85,6 +94,9 @@ export const kubernetes: Part = (measure) =>
       const isListed = async () =>
         (await root(`GET catalog/service/s${at}-shop`)).includes("shop") || undefined;
       if (at % 100 === 90) await waitFor("the instance of a Service", isListed);
+      // The work for new Services must not count for the first operation.
+      const reason = at % 10 === 5 ? "AddressAssigned" : at % 100 === 99 && "Synced";
+      if (reason) await waitFor("an Event", () => api.reported.has(`${reason} s${at}`) || undefined, 60_000);
     };
     const paused = (change: (round: number) => void) => (round: number) => {
       change(round);
@@ -94,6 +106,7 @@ export const kubernetes: Part = (measure) =>
       own_pod: paused((round) => putSlice(0, "up", 1000 + round)),
       other_pod: paused((round) => putSlice(1, "other", 1000 + round)),
       service: paused((round) => putService(2, { "heddle.io/service-tags": `t${round}` })),
+      rename: paused((round) => putService(3, { "heddle.io/service-name": `n${round}-shop` })),
     };
     const kubeconfig = authority.kubeconfig("heddle", "https://127.0.0.1:6443", { token: "any" });
     const options = ["--kubernetes", `east=${kubeconfig}`, "--public-range", "192.0.2.128-192.0.2.250"];

@@ -13,6 +13,8 @@ export interface Workload {
   readonly size: number;
   /** The processes that count. With the benchmark's own, the commands that it runs count too. */
   readonly pids: readonly number[];
+  /** The items cause work of their own, and an operation only waits for a share of it. */
+  readonly isNeverIdle?: boolean;
   /** Adds one item. */
   readonly add: (at: number) => unknown;
   /** Operations whose job is the same at any size. */
@@ -47,9 +49,9 @@ export async function measurePart(name: string, part: Part, profileDir?: string)
       await repeat(count - from, 8, async (at) => add(from + at));
       for (const { metric, run, costs, budget } of operations) {
         const next = () => run(counter.round++);
-        // Compiling the code would count at the small size, and hide growth.
-        if (step === 0) await cpuMsPerRound(pids, next);
-        costs.push(await cpuMsPerRound(pids, next));
+        // The first series pays once for compiling the code, and for collecting the garbage of `add`.
+        await cpuMsPerRound(workload, next);
+        costs.push(await cpuMsPerRound(workload, next));
         const [small = 0, large = 0] = costs;
         if (large > budget * small && profileDir !== undefined && pids[0] !== process.pid)
           await saveProfile(profileDir, metric, next);
@@ -61,15 +63,16 @@ export async function measurePart(name: string, part: Part, profileDir?: string)
 }
 
 /** Includes the work that follows in the background. */
-async function cpuMsPerRound(pids: readonly number[], run: () => unknown): Promise<number> {
+async function cpuMsPerRound({ pids, isNeverIdle }: Workload, run: () => unknown): Promise<number> {
   const usedMs = () => pids.reduce((sum, pid) => sum + cpuMs(pid), 0);
-  await Promise.all(pids.map(idle));
+  const settle = () => Promise.all(isNeverIdle ? [] : pids.map(idle));
+  await settle();
   const beforeMs = usedMs();
   let rounds = 0;
   // Reading the CPU time costs some itself, so each batch is as long as all before it.
   while (rounds < series.roundsMax && usedMs() - beforeMs < series.cpuMsMax)
     for (const end = Math.min(2 * rounds + 1, series.roundsMax); rounds < end; rounds++) await run();
-  await Promise.all(pids.map(idle));
+  await settle();
   return (usedMs() - beforeMs) / rounds;
 }
 

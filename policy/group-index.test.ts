@@ -22,14 +22,14 @@ test("GroupIndex.of() keeps the index after an edit that changes no selector", (
   expect(GroupIndex.of([admitting("db", 81)])).not.toBe(index);
 });
 
-test("after any edits, the index finds the groups that select an endpoint", () => {
+test("after any edits, the index finds the groups that select an endpoint", async () => {
   const policy = fc.tuple(
     fc.constantFrom("web", "db"),
     fc.constantFrom(80, 81),
     fc.constantFrom("shop", "lab"),
   );
   const endpoint = { network: "shop", labels: { app: "web" } };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(policy, { maxLength: 2 }), (written) => {
       const policies = written.map((each) => admitting(...each));
       const selecting = policies

@@ -13,7 +13,7 @@ const view = (...nodes: readonly (readonly [name: string, mac: string, epoch: nu
     ),
   );
 
-test("the view follows all changes, and stays the same object when only a policy changes", () => {
+test("the view follows all changes, and stays the same object when only a policy changes", async () => {
   const items = new Map<string, unknown>();
   let notify = (_: ViewChange) => {};
   const fabric = { ready: true, items, onChange: (listener: typeof notify) => (notify = listener) };
@@ -26,7 +26,7 @@ test("the view follows all changes, and stays the same object when only a policy
   };
   expect(put("network-policies/shop/p", {})).toBe(put("network-policies/shop/p", null));
   const key = fc.constantFrom("network-policies/shop/p", "catalog/nodes/a");
-  fc.assert(
+  await fc.assert(
     fc.property(key, fc.constantFrom<unknown>({ name: "a" }, "damaged", null), (...change) => {
       expect(put(...change)).toEqual(readFabricView(items));
     }),

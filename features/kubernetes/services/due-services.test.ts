@@ -28,7 +28,7 @@ test("a change makes only the Service and its namesakes due", () => {
   expect(due.take().keys.size).toBe(0);
 });
 
-test("the plans of the due Services add up to the plan of all", () => {
+test("the plans of the due Services add up to the plan of all", async () => {
   const keys = ["c/a-b", "b-c/a", "c/a", "c/b", "d/a", "d/b"];
   const fields = fc.record({
     sync: fc.constantFrom("true", "true", "false", "yes"),
@@ -43,14 +43,15 @@ test("the plans of the due Services add up to the plan of all", () => {
   const plan = (some: Iterable<KubernetesService>) => planCatalog(some, (namespace) => namespace !== "b-c");
   const partOf = ({ entries, notices }: CatalogPlan, key: string) =>
     [...entries, ...notices].filter(({ service }) => service.key === key);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 10, maxLength: 20 }), (batches) => {
       const { services, due, put } = open();
       const planned = new Map<string, readonly unknown[]>();
       for (const changes of batches) {
         for (const [key, each] of changes) put(key, each ? kubernetesService(key, each) : undefined);
         const taken = due.take();
-        const [part, whole] = [plan(taken.services), plan(services.values())];
+        const part = plan(taken.services);
+        const whole = plan(services.values());
         for (const key of taken.keys) planned.set(key, partOf(part, key));
         expect(keys.map((key) => planned.get(key) ?? [])).toEqual(keys.map((key) => partOf(whole, key)));
       }

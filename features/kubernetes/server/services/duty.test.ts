@@ -30,7 +30,8 @@ async function open() {
     duty,
     publicAddresses,
     put(key: string, fields?: ServiceFields) {
-      const [before, after] = [items.get(key), fields && kubernetesService(key, fields)];
+      const before = items.get(key);
+      const after = fields && kubernetesService(key, fields);
       if (after) items.set(key, after);
       else items.delete(key);
       client.watch.mock.calls[0]?.[0].onChange?.([{ key, before, after }]);

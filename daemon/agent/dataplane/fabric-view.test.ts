@@ -27,7 +27,7 @@ test("the view follows all changes, and stays the same object when only a policy
   expect(put("network-policies/shop/p", {})).toBe(put("network-policies/shop/p", null));
   const key = fc.constantFrom("network-policies/shop/p", "catalog/nodes/a");
   await fc.assert(
-    fc.property(key, fc.constantFrom<unknown>({ name: "a" }, "damaged", null), (...change) => {
+    fc.property(fc.tuple(key, fc.constantFrom<unknown>({ name: "a" }, "damaged", null)), (change) => {
       expect(put(...change)).toEqual(readFabricView(items));
     }),
     { seed: 97 },

@@ -34,8 +34,10 @@ export async function followServices(
 ): Promise<() => readonly ComponentStatus[]> {
   const { cluster, dataplane, addresses: publicAddresses, clock, log } = options;
   const attachedAddresses = () => {
-    const containers = dataplane.endpoints.list().filter(({ phase }) => phase === "attached");
-    return new Set(containers.flatMap(({ addresses }) => addresses.map(({ ip }) => ip)));
+    const all = dataplane.endpoints
+      .list()
+      .flatMap((each) => (each.phase === "attached" ? each.addresses : []));
+    return new Set(all.map(({ ip }) => ip));
   };
   let attached = attachedAddresses();
   // The node knows of a pod's end before Kubernetes does, and also after a reboot without an API server.

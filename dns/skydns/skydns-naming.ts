@@ -107,13 +107,15 @@ export class SkyDnsNaming implements NamingScheme {
       case typeNumbers.SRV:
         return withTargets(request, srvTargets(question, records), dependsOn);
       case typeNumbers.MX:
+        if (!records.some(({ mail }) => mail)) return aliasOrNothing(request, read);
         return withTargets(request, mxTargets(question, records), dependsOn);
       case typeNumbers.TXT:
+        if (records.every(({ text }) => text === "")) return aliasOrNothing(request, read);
         return answer(textRecords(question, records), soa, dependsOn);
       case typeNumbers.CNAME:
         return answer(aliasOf(request, records), soa, dependsOn);
       default:
-        return negative(rcodes.NOERROR, soa, dependsOn);
+        return aliasOrNothing(request, read);
     }
   }
 
@@ -175,6 +177,17 @@ function aliasOf({ question, random }: NamingQuestion, records: readonly SkyReco
   const hosts = records.filter(({ host }) => isPlainName(host) && lowerName(host) !== self);
   const chosen = hosts[Math.floor(random() * hosts.length)];
   return chosen ? [record(question.name, smallestTtl(hosts), { kind: "CNAME", target: chosen.host })] : [];
+}
+
+/** An alias applies to every type that the name lacks (RFC 1034 section 3.6.2). The apex of a zone is never one. */
+function aliasOrNothing(
+  request: NamingQuestion,
+  { records, dependsOn }: Records,
+): Resolution | Promise<Resolution> {
+  const alias = request.labels.length > 0 ? aliasOf(request, records) : [];
+  const target = alias[0]?.data;
+  if (target?.kind === "CNAME") return request.follow(target.target, alias, dependsOn);
+  return negative(rcodes.NOERROR, request.soa, dependsOn);
 }
 
 /** Adds the addresses of targets in our own domains. */

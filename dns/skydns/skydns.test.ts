@@ -216,6 +216,18 @@ describe("answers", () => {
     expect(said((await ask("mail.skydns.local", "TXT")).answers)).toEqual(["a".repeat(300)]);
   });
 
+  test("an alias is followed for each type that its name lacks, but the apex is no alias", async () => {
+    put("challenge", { host: "proofs.skydns.local" });
+    expect((await ask("skydns.local", "TXT")).answers).toEqual([]);
+    put("proofs", { host: "10.0.0.8", text: "proof" });
+    put("noted", { host: "proofs.skydns.local", text: "own" });
+    const kinds = async (name: string, type: string) =>
+      (await ask(`${name}.skydns.local`, type)).answers.map(({ data }) => data.kind);
+    expect(await kinds("challenge", "TXT")).toEqual(["CNAME", "TXT"]);
+    for (const type of ["MX", "NS"]) expect(await kinds("challenge", type)).toEqual(["CNAME"]);
+    expect(said((await ask("noted.skydns.local", "TXT")).answers)).toEqual(["own"]);
+  });
+
   test("all records of an answer have the smallest TTL; the default is 300", async () => {
     put("t/1", { host: "10.0.0.1", ttl: 60 });
     put("t/2", { host: "10.0.0.2" });

@@ -83,15 +83,22 @@ export async function reverseAnswers(
   };
 }
 
-/** A container's name comes first. Its services follow only if they have no other instance, whose name they would be too. */
+/**
+ * A machine has one name, as in Consul. A container's name comes first, and its services follow only if they have no other instance,
+ * whose name they would be too.
+ */
 async function namesOf(ip: Ip, owners: readonly ReverseTarget[], facts: ReverseFacts): Promise<string[]> {
   const inCatalog = ({ name, kind, datacenter }: ReverseTarget) =>
     `${name}.${kind}.${datacenter}.${facts.domain}`;
   const containers = owners.filter((owner) => owner.kind === "container");
+  const holder = facts.containers?.hostOf(ip)?.node;
   // A lost node may still have a record of an address that has moved.
-  const container =
-    containers.find(({ node }) => node === facts.containers?.hostOf(ip)?.node) ?? containers[0];
-  if (!container) return owners.map(inCatalog);
+  const container = containers.find(({ node }) => node === holder) ?? containers[0];
+  if (!container) {
+    const nodes = owners.filter(({ kind }) => kind === "node").sort((a, b) => (a.name < b.name ? -1 : 1));
+    const machine = nodes.find(({ name }) => name === holder) ?? nodes[0];
+    return (machine ? [machine] : owners).map(inCatalog);
+  }
   const { name, isForDocker } = await reverseNameOf(ip, container, facts);
   const names = [name];
   for (const owner of isForDocker ? [] : owners)

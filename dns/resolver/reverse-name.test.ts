@@ -101,6 +101,16 @@ test("replicas with one name get their short IDs, and a unique name stays", asyn
   expect(await namesOf(ipOf(2), ofDocker)).toEqual(["under_score.app"]);
 });
 
+test("a machine has the name of its node alone, whatever else is registered at its address", async () => {
+  const { catalog, namesOf } = fabric([]);
+  catalog.setReverse(machine, [
+    { kind: "service", name: "vault", datacenter: "dc1" },
+    { kind: "node", name: "external", datacenter: "dc1" },
+    { kind: "node", name: "h2", datacenter: "dc1" },
+  ]);
+  expect(await namesOf(machine)).toEqual(["h2.node.dc1.consul"]);
+});
+
 test("a name stays if another container has it only as an alias, or is on a lost node", async () => {
   const { namesOf } = fabric([{ name: "db" }, { name: "x", aliases: ["db"] }, { name: "db", isUp: false }]);
   expect(await namesOf(ipOf(0), ofDocker)).toEqual(["db.app"]);

@@ -1,4 +1,4 @@
-/** Parses `--dns-domain`. */
+/** Parses `--dns-domain`, and keeps the zones of `--forward` out of the domains that Heddle answers itself. */
 
 import { fabricDomains, isHostLabel, isInDomain } from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
@@ -16,6 +16,18 @@ export function dnsDomainsOption({ dnsDomain }: { readonly dnsDomain?: readonly 
   if (dnsDomain.length > domainsMax)
     throw new FabricError("CLI_USAGE", `read --dns-domain: too many domains; give at most ${domainsMax}`);
   return { dnsDomains: dnsDomain.map(parseDomain) };
+}
+
+/** @param own all domains of Heddle @throws CLI_USAGE */
+export function assertForwardable(zones: readonly { readonly zone: string }[], own: readonly string[]): void {
+  for (const { zone } of zones) {
+    const domain = own.find((each) => isInDomain(zone, each.toLowerCase().replace(/\.$/, "")));
+    if (domain === undefined) continue;
+    throw new FabricError(
+      "CLI_USAGE",
+      `read --forward ${zone}: Heddle answers all names in ${domain} itself, and forwards none; remove that zone`,
+    );
+  }
 }
 
 function parseDomain(text: string): string {

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { fabricDomains } from "../../base/addr/index.ts";
 import { describeFault, FabricError, type Fault } from "../../base/errors/index.ts";
 import {
   type AgentOptions,
@@ -22,7 +23,7 @@ import { startAgent, startServer, startUp } from "../../features/index.ts";
 import { withDiskThreads } from "../../store/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
-import { dnsDomainsOption } from "../dns-domains.ts";
+import { assertForwardable, dnsDomainsOption } from "../dns-domains.ts";
 import { invocation } from "../invocation.ts";
 import { clustersOption, nodeClusterOption } from "../kubernetes-options.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
@@ -326,6 +327,9 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new FabricError("CLI_USAGE", "read --dns-tls-cert and --dns-tls-key: give both or none");
   }
+  const forwardZones = (flags.forward ?? []).map(parseForwardZone);
+  const schemeDomains = Object.values(namingSchemes(flags));
+  assertForwardable(forwardZones, [...fabricDomains(dnsDomainsOption(flags).dnsDomains), ...schemeDomains]);
   return {
     runDir,
     dataDir,
@@ -344,7 +348,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...joinTokenOption(flags),
     ...(advertise !== undefined && { advertise }),
     ...(flags.upstream && { upstream: flags.upstream.map(parseNameServer) }),
-    forwardZones: (flags.forward ?? []).map(parseForwardZone),
+    forwardZones,
     ...(certFile !== undefined &&
       keyFile !== undefined && {
         dnsTls: { certFile, keyFile, port: wholeNumber("--dns-tls-port", flags.dnsTlsPort, 1, 65_535) },

@@ -54,6 +54,14 @@ test("a comma before a space separates values, and another one belongs to its va
   });
 });
 
+test("a list of pairs can be a mapping, as Consul's node_meta is", () => {
+  expect(flags("node-meta:\n  rack: row 7\n  spare: ''\nforward: {corp.example: 10.0.0.3}\n")).toEqual({
+    nodeMeta: ["rack=row 7", "spare="],
+    forward: ["corp.example=10.0.0.3"],
+  });
+  expect(() => flags("node-meta: {rack: {row: 7}}")).toThrow("node-meta takes text");
+});
+
 test("a flag wins over the file, and a key of another role is skipped", () => {
   const text = "zone: file\nstore: memory\nhttp: 127.0.0.1:1\n";
   expect(flags(text, command("up", "--zone", "flag"))).toEqual({ http: "127.0.0.1:1" });

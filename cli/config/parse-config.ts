@@ -1,5 +1,5 @@
 /**
- * Parses the text of a configuration file. The file is a YAML mapping that is flat except for `limits`. Every value is
+ * Parses the text of a configuration file. The file is a YAML mapping that is flat except for `limits` and `pairKeys`. Every value is
  * text, as on the command line, so that `010`, `no` and `1e3` stay unchanged.
  * Aliases are refused, so that a small file cannot expand, and so are tags and anchors, which would swallow a part of a value.
  *
@@ -23,6 +23,9 @@ export interface Config {
   /** The entries under `limits:`. */
   readonly limits: readonly ConfigEntry[];
 }
+
+/** These take a list of `KEY=VALUE`, which may be written as a mapping. */
+const pairKeys = new Set(["node-meta", "forward"]);
 
 /** @throws CLI_USAGE with `path` and the line */
 export function parseConfig(path: string, text: string): Config {
@@ -52,15 +55,18 @@ export function parseConfig(path: string, text: string): Config {
     const line = lineOf(key);
     if (!yaml.isScalar(key)) throw configError(path, line, "expected the name of a flag before the colon");
     const name = String(key.value);
-    const items = yaml.isSeq(value) ? value.items : [value];
-    const texts = items.map((item) => {
+    const textOf = (item: unknown) => {
       if (yaml.isScalar(item) && typeof item.value === "string") return item.value;
       if (item === null) return "";
       throw configError(path, lineOf(item), `${name} takes text or a list of texts`);
-    });
+    };
+    const texts =
+      yaml.isMap(value) && pairKeys.has(name)
+        ? value.items.map((pair) => `${textOf(pair.key)}=${textOf(pair.value)}`)
+        : (yaml.isSeq(value) ? value.items : [value]).map(textOf);
     if (texts.length === 0 || texts.includes(""))
       throw configError(path, line, `${name} has no value; give it one, or remove the line`);
-    return { key: name, line, value: yaml.isSeq(value) ? texts : (texts[0] ?? "") };
+    return { key: name, line, value: yaml.isCollection(value) ? texts : (texts[0] ?? "") };
   };
   if (!yaml.isMap(contents))
     throw configError(path, lineOf(contents), "expected lines such as `http: 127.0.0.1:8500`");

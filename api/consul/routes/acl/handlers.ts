@@ -45,9 +45,10 @@ export function withoutRights({ registry }: AclContext, write: Action): RouteHan
   };
 }
 
-/** The body may be absent. */
+/** The body may be absent. Consul's Go client then sends `null`, for example for a template without variables. */
 export function bodyOf({ request: { method, body } }: Call): BodyFields {
-  return body.length === 0 || method === "DELETE" ? BodyFields.of({}, "") : BodyFields.parse(body);
+  const isAbsent = body.length < 8 && ["", "null"].includes(Buffer.from(body).toString().trim());
+  return isAbsent || method === "DELETE" ? BodyFields.of({}, "") : BodyFields.parse(body);
 }
 
 export function maySeeSecrets(call: Call): boolean {

@@ -157,6 +157,14 @@ test("the preview of each template is a valid policy", async () => {
   }
 });
 
+test("the preview takes the body null, which Consul's client sends for a template without variables", async () => {
+  const { acl, call } = await aclApi();
+  expect(await acl("POST", "templated-policy/preview/builtin/dns", null)).toMatchObject({
+    Rules: expect.stringContaining("query_prefix"),
+  });
+  expect((await call("POST", "acl/templated-policy/preview/builtin/service", null)).status).toBe(400);
+});
+
 const uuid = "AAAAAAAA-0000-4000-8000-000000000001";
 
 test.each([

@@ -36,9 +36,12 @@ export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind],
     if (token.team) assertOfTeam(token, token.team.creator?.id);
     if (token.expiresAtMs !== undefined) assertLifetime("expiration", token.expiresAtMs - token.createdAtMs);
   },
-  policies({ name, rules }) {
+  policies({ name, rules, isFromConsul }, acl) {
     assertName("Policy", name, 128);
-    parseRules(rules);
+    parseRules(rules, (form, isIdle) => {
+      if (isIdle && !isFromConsul) throw invalid(`Invalid Policy: ${form} would have no effect; change it`);
+      if (!acl.isRaised) throw invalid(`Invalid Policy: ${form} needs \`heddle upgrade finish\``);
+    });
   },
   roles(role, acl) {
     assertName("Role", role.name, 256);

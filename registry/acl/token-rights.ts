@@ -24,7 +24,7 @@ import {
   type TokenRecord,
 } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
-import { parseRules } from "./parse-rules.ts";
+import { parsePolicies, parseRules } from "./parse-rules.ts";
 import { hasExpired, Rights, type RightsSpec, unknownSecret } from "./rights.ts";
 import { type Rule, stronger } from "./rule.ts";
 import { dnsTemplate, policyTemplate, syntheticPolicies } from "./templates.ts";
@@ -93,7 +93,7 @@ export class TokenRights {
     const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {
       const rulesOf = (all: readonly PolicyEntry[]) =>
-        all.filter((policy) => this.#appliesHere(policy)).flatMap((policy) => parseRules(policy.rules));
+        parsePolicies(all.filter((policy) => this.#appliesHere(policy)).map(({ rules }) => rules));
       const lineage = lineageOf(token, this.#acl) ?? [];
       const basis = this.#basisOf(lineage);
       if (!token.team && tenantUses(token, this.#acl).length === 0) {

@@ -5,7 +5,7 @@ import { systemClock as clock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { version } from "../../../daemon/process/index.ts";
 import { AclWriter, Registry, RegistryWriter, TokenRights } from "../../../registry/index.ts";
-import { MemoryStore, type Store } from "../../../store/index.ts";
+import { levelItem, levels, MemoryStore, type Store } from "../../../store/index.ts";
 import type { Answer, ConsulApi } from "../consul-api.ts";
 
 export type AclMode = "off" | "allow" | "deny";
@@ -50,15 +50,16 @@ export function heddleApi(store: Store, registry: Registry, mode: AclMode): Cons
   };
 }
 
-/** Runs the work on an empty Heddle in memory, which shows what the real one would refuse. */
+/** Runs the work on an empty Heddle in memory, at the level of the real one. That shows what the real one would refuse. */
 export async function inRehearsal<T>(
-  datacenter: string,
+  { datacenter, acl }: Registry,
   mode: AclMode,
   work: (api: ConsulApi) => Promise<T>,
 ): Promise<T> {
   const store = new MemoryStore({ clock });
   const ending = new AbortController();
   try {
+    if (acl.isRaised) await store.txn({ success: [{ op: "put", ...levelItem(levels.own) }] });
     const registry = await Registry.open({ store, clock, datacenter, shared: false, signal: ending.signal });
     return await work(heddleApi(store, registry, mode));
   } finally {

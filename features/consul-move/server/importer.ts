@@ -119,7 +119,7 @@ export class Importer {
     const all = kindsFor(this.#sides, [...kindsBeforeSessions, ...kindsAfterSessions]);
     this.#own = new Set(record.round > 0 ? record.own : await this.#existing(all));
     const rehearsed = emptyCopy();
-    await inRehearsal(registry.datacenter, acl, (api) =>
+    await inRehearsal(registry, acl, (api) =>
       copyEntries(all, { ...this.#options(false), to: new Side(api), isTaken: () => false }, rehearsed),
     );
     const copy = emptyCopy();

@@ -1,0 +1,45 @@
+/** What Heddle takes from Consul's newer releases, through the routes that an import uses. */
+import { expect, test } from "vitest";
+import { aclApi, refusal } from "../../../test/fixtures/acl-api.ts";
+import { raiseLevel } from "../../../test/fixtures/api.ts";
+import { write } from "../consul-api.ts";
+import { heddleApi, inRehearsal } from "./heddle-api.ts";
+
+const rare = [
+  'identity "web" { policy = "write" intentions = "read" }',
+  'identity_prefix "" { policy = "read" }',
+  'key "a" { policy = "Read" }',
+];
+const idle = ['key "a" { policy = "write" sentinel { code = "main = rule { true }" } }', 'acl = "Write"'];
+
+test.each([...rare, ...idle])("the rules %s move, but only after the upgrade's finish", async (Rules) => {
+  const api = await aclApi();
+  const rehearse = () =>
+    inRehearsal(api.registry, "deny", (side) => write(side, "PUT", "/v1/acl/policy", { Name: "p", Rules }));
+  await expect(rehearse()).rejects.toThrow("heddle upgrade finish");
+  await raiseLevel(api);
+  await rehearse();
+  expect(await api.call("PUT", "acl/policy", { Name: "own", Rules })).toMatchObject(
+    idle.includes(Rules) ? refusal(400, "would have no effect") : { status: 200 },
+  );
+});
+
+test("an access with capitals grants no more than in Consul", async () => {
+  const api = await aclApi();
+  await raiseLevel(api);
+  const side = heddleApi(api.store, api.registry, "deny");
+  const policies = {
+    capital: 'key "a" { policy = "Write" } acl = "Write"',
+    reader: 'key "a" { policy = "read" }',
+    denier: 'key "a" { policy = "DENY" }',
+  };
+  for (const [Name, Rules] of Object.entries(policies))
+    await write(side, "PUT", "/v1/acl/policy", { Name, Rules });
+  const token = (...names: string[]) =>
+    api.acl("PUT", "token", { Policies: names.map((Name) => ({ Name })) });
+  const capital = await token("capital");
+  expect(await api.writesKeys(capital)).toBe(true);
+  expect((await api.call("GET", "acl/tokens", undefined, capital.SecretID)).status).toBe(403);
+  expect(await api.writesKeys(await token("capital", "reader"))).toBe(false);
+  expect(await api.writesKeys(await token("keys", "denier"))).toBe(false);
+});

@@ -37,7 +37,8 @@ export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind],
     if (token.expiresAtMs !== undefined) assertLifetime("expiration", token.expiresAtMs - token.createdAtMs);
   },
   policies({ name, rules, isFromConsul }, acl) {
-    assertName("Policy", name, 128);
+    // Consul allows one slash, and reserves the folder `builtin`.
+    assertName("Policy", name.replace(/^(?!builtin\/)([^/]+)\//i, "$1-"), 128);
     parseRules(rules, (form, isIdle) => {
       if (isIdle && !isFromConsul) throw invalid(`Invalid Policy: ${form} would have no effect; change it`);
       if (!acl.isRaised) throw invalid(`Invalid Policy: ${form} needs \`heddle upgrade finish\``);

@@ -165,6 +165,23 @@ test("the preview takes the body null, which Consul's client sends for a templat
   expect((await call("POST", "acl/templated-policy/preview/builtin/service", null)).status).toBe(400);
 });
 
+test("a policy's name may have one slash, but not below builtin", async () => {
+  const { acl, call } = await aclApi();
+  const { ID } = await acl("PUT", "policy", { Name: "shop/read" });
+  expect(await acl("GET", "policy/name/shop/read")).toMatchObject({ ID });
+  for (const Name of ["a/b/c", "/a", "Builtin/a"])
+    expect(await call("PUT", "acl/policy", { Name })).toMatchObject(refusal(400, "invalid Name"));
+});
+
+test("the filter servicename also finds a token with the template of that service", async () => {
+  const { acl } = await aclApi();
+  const create = (TemplateName: string) =>
+    acl("PUT", "token", { TemplatedPolicies: [{ TemplateName, TemplateVariables: { Name: "web" } }] });
+  const { AccessorID } = await create("builtin/service");
+  await create("builtin/node");
+  expect(await acl("GET", "tokens?servicename=web")).toMatchObject([{ AccessorID }]);
+});
+
 const uuid = "AAAAAAAA-0000-4000-8000-000000000001";
 
 test.each([

@@ -37,8 +37,9 @@ export function tokenRoutes(context: AclContext): Route[] {
   const filters: ListFilters<TokenEntry> = {
     policy: ({ policies }, id) => policies.includes(id),
     role: ({ roles }, id) => roles.includes(id),
-    servicename: ({ serviceIdentities }, name) =>
-      serviceIdentities.some(({ serviceName }) => serviceName === name),
+    servicename: ({ serviceIdentities, templates }, name) =>
+      serviceIdentities.some(({ serviceName }) => serviceName === name) ||
+      templates.some((use) => use.template === "builtin/service" && use.name === name),
     authmethod: ({ authMethod }, name) =>
       authMethod !== undefined && authMethod === acl.authMethods.find(name)?.id,
   };

@@ -32,6 +32,7 @@ export const aclLimits = {
 /** Each check throws REGISTRY_INVALID, REGISTRY_LIMIT or TENANT_NOT_FOUND. */
 export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind], acl: AclReads) => void } = {
   tokens(token, acl) {
+    assertText("Name", token.displayName ?? "");
     assertGrants(token, acl, token.roles);
     if (token.team) assertOfTeam(token, token.team.creator?.id);
     if (token.expiresAtMs !== undefined) assertLifetime("expiration", token.expiresAtMs - token.createdAtMs);
@@ -48,9 +49,10 @@ export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind],
     assertName("Role", role.name, 256);
     assertGrants(role, acl, []);
   },
-  authMethods({ name, displayName, tokenTtlMs, tokenLocality, config }) {
+  authMethods({ name, displayName, tokenTtlMs, tokenLocality, tokenNameFormat = "", config }) {
     assertName("Auth Method", name, 128);
     assertText("DisplayName", displayName);
+    assertText("TokenNameFormat", tokenNameFormat);
     assertText("Config", JSON.stringify(config), aclLimits.authConfigBytesMax);
     if (tokenTtlMs !== 0) assertLifetime("MaxTokenTTL", tokenTtlMs);
     if (!["", "local", "global"].includes(tokenLocality))

@@ -89,6 +89,7 @@ function createSchemas(): Schemas {
     ...described,
     ...grants,
     secret: name,
+    displayName: text.exactOptional(),
     roles: texts.default([]),
     local: z.boolean(),
     createdAtMs: z.number(),
@@ -120,6 +121,7 @@ function createSchemas(): Schemas {
       displayName: text,
       tokenTtlMs: z.number(),
       tokenLocality: text,
+      tokenNameFormat: text.exactOptional(),
       config: z.record(text, z.unknown()),
     }),
     bindingRules: z.object({

@@ -31,6 +31,8 @@ export interface Grants {
 /** The id is the accessor, which identifies the token without revealing its secret. */
 export interface TokenRecord extends Described, Grants {
   readonly secret: string;
+  /** Consul's `Name`, which need not be unique. */
+  readonly displayName?: string;
   readonly roles: readonly string[];
   readonly local: boolean;
   readonly createdAtMs: number;
@@ -52,6 +54,8 @@ interface AuthMethodRecord extends Described {
   /** 0 if its tokens do not expire. */
   readonly tokenTtlMs: number;
   readonly tokenLocality: string;
+  /** The template for the names of its tokens. */
+  readonly tokenNameFormat?: string;
   /** Kept as the client sent it. The fields depend on the type. */
   readonly config: Readonly<Record<string, unknown>>;
 }

@@ -77,7 +77,7 @@ export class AclWriter {
       throw invalid("update a token: the SecretID cannot change; omit it");
     if (ttlMs !== undefined || (spec.expiresAtMs ?? current.expiresAtMs) !== current.expiresAtMs)
       throw invalid("update a token: the expiration cannot change; create another token");
-    const { createIndex: _created, modifyIndex: _modified, ...record } = current;
+    const { createIndex: _created, modifyIndex: _modified, displayName: _name, ...record } = current;
     return this.#tokens.update(current, { ...record, ...spec, id: current.id });
   }
 

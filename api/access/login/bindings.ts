@@ -21,7 +21,7 @@ import { type Identity, loginDenied } from "./verifier.ts";
 type BindingRule = AclRecords["bindingRules"];
 type BoundGrants = Grants & { readonly roles: readonly string[] };
 
-const variablePattern = /\$\{([^}]*)\}/g;
+export const variablePattern = /\$\{([^}]*)\}/g;
 
 /** @throws REGISTRY_PERMISSION_DENIED if no rule grants anything */
 export async function boundGrants(

@@ -42,6 +42,7 @@ export function roleJson(acl: AclReads, role: RoleEntry) {
 export function tokenJson(acl: AclReads, token: TokenEntry, showsSecret: boolean) {
   const { id, secret, description, roles, local, authMethod, createdAtMs, expiresAtMs } = token;
   const content = {
+    Name: token.displayName,
     Description: description,
     ...grantsJson(acl, token),
     Roles: unlessEmpty(linksJson(acl.roles, roles)),
@@ -126,6 +127,7 @@ export function readRole(acl: AclReads, id: string, body: BodyFields): AclRecord
 export function readToken(acl: AclReads, body: BodyFields): TokenSpec {
   const id = body.text("accessorid");
   const secret = body.text("secretid");
+  const displayName = body.text("name");
   return {
     description: body.text("description") ?? "",
     ...readGrants(acl, body),
@@ -134,6 +136,7 @@ export function readToken(acl: AclReads, body: BodyFields): TokenSpec {
     ...readExpiry(body),
     ...(id && { id }),
     ...(secret && { secret }),
+    ...(displayName && { displayName }),
   };
 }
 

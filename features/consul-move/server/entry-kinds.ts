@@ -131,7 +131,16 @@ const roles: EntryKind = {
     ),
 };
 
-const methodFields = ["Name", "Type", "DisplayName", "Description", "MaxTokenTTL", "TokenLocality", "Config"];
+const methodFields = [
+  "Name",
+  "Type",
+  "DisplayName",
+  "Description",
+  "MaxTokenTTL",
+  "TokenLocality",
+  "TokenNameFormat",
+  "Config",
+];
 
 const authMethods: EntryKind = {
   noun: "auth method",
@@ -189,7 +198,7 @@ const tokens: EntryKind = {
     return all.map((shown) => {
       const expiry = expiryOf(shown);
       const content = {
-        ...pick(shown, "AccessorID", "SecretID"),
+        ...pick(shown, "AccessorID", "SecretID", "Name"),
         ...grantsOf(shown),
         ...(expiry && { ExpirationTime: new Date(expiry).toISOString() }),
       };

@@ -1,8 +1,10 @@
 /** What Heddle takes from Consul's newer releases, through the routes that an import uses. */
+import { generateKeyPairSync } from "node:crypto";
 import { expect, test } from "vitest";
 import { aclApi, refusal } from "../../../test/fixtures/acl-api.ts";
-import { raiseLevel } from "../../../test/fixtures/api.ts";
+import { type Api, raiseLevel } from "../../../test/fixtures/api.ts";
 import { write } from "../consul-api.ts";
+import { kindsBeforeSessions, Side } from "./entry-kinds.ts";
 import { heddleApi, inRehearsal } from "./heddle-api.ts";
 
 const rare = [
@@ -42,4 +44,34 @@ test("an access with capitals grants no more than in Consul", async () => {
   expect((await api.call("GET", "acl/tokens", undefined, capital.SecretID)).status).toBe(403);
   expect(await api.writesKeys(await token("capital", "reader"))).toBe(false);
   expect(await api.writesKeys(await token("keys", "denier"))).toBe(false);
+});
+
+/** Copies the entries of one kind, with another Heddle in Consul's place. */
+async function copy(noun: string, from: Api, to: Api) {
+  const sideOf = ({ store, registry }: Api) => new Side(heddleApi(store, registry, "deny"));
+  const source = sideOf(from);
+  const target = sideOf(to);
+  for (const kind of kindsBeforeSessions.filter((each) => each.noun === noun)) {
+    const existing = await kind.list(target);
+    for (const entry of await kind.list(source)) {
+      if (entry.shown["Policies"] && Object(entry.shown["Policies"]).length > 0) continue;
+      const current = existing.find(({ name }) => name === entry.name);
+      await kind.put(target.api, entry, current);
+    }
+  }
+}
+
+test("a token's Name and a method's TokenNameFormat move, and so does the removal of a Name", async () => {
+  const from = await aclApi();
+  const to = await aclApi();
+  const key = generateKeyPairSync("ed25519").publicKey.export({ type: "spki", format: "pem" });
+  const method = { Name: "ci", Type: "jwt", TokenNameFormat: "job", Config: { JWTValidationPubKeys: [key] } };
+  await from.acl("PUT", "auth-method", method);
+  const path = `token/${(await from.acl("PUT", "token", { Name: "deploy" })).AccessorID}`;
+  for (const noun of ["auth method", "token"]) await copy(noun, from, to);
+  expect(await to.acl("GET", "auth-method/ci")).toMatchObject(method);
+  expect(await to.acl("GET", path)).toMatchObject({ Name: "deploy" });
+  await from.acl("PUT", path, {});
+  await copy("token", from, to);
+  expect(await to.acl("GET", path)).not.toHaveProperty("Name");
 });

@@ -8,6 +8,7 @@ import {
   formatGoDuration,
 } from "../../../../registry/index.ts";
 import { assertBindingRule } from "../../../access/login/bindings.ts";
+import { assertTokenNameFormat } from "../../../access/login/token-name.ts";
 import { verifierOf } from "../../../access/login/verifiers.ts";
 import type { BodyFields } from "../../../http/body-fields.ts";
 import { badRequest } from "../../../http/query.ts";
@@ -56,6 +57,7 @@ async function readMethod(
   body: BodyFields,
   current?: AuthMethodEntry,
 ): Promise<AclRecords["authMethods"]> {
+  const tokenNameFormat = body.text("tokennameformat")?.trim();
   const method = {
     id,
     name: body.text("name") || (current?.name ?? ""),
@@ -64,11 +66,12 @@ async function readMethod(
     description: body.text("description") ?? "",
     tokenTtlMs: body.durationMs("maxtokenttl") ?? 0,
     tokenLocality: body.text("tokenlocality") ?? "",
+    ...(tokenNameFormat && { tokenNameFormat }),
     config: body.object("config") ? (body.value("config") as AuthMethodEntry["config"]) : {},
   };
   if (current && (method.name.toLowerCase() !== current.name.toLowerCase() || method.type !== current.type))
     throw badRequest("Invalid Auth Method: Name and Type cannot change; create another method");
-  await verifierOf(method);
+  assertTokenNameFormat(method, (await verifierOf(method)).variables);
   return method;
 }
 
@@ -107,6 +110,7 @@ function methodJson(method: AuthMethodEntry) {
     Description: method.description || undefined,
     MaxTokenTTL: method.tokenTtlMs === 0 ? undefined : formatGoDuration(method.tokenTtlMs),
     TokenLocality: method.tokenLocality || undefined,
+    TokenNameFormat: method.tokenNameFormat,
     ...indexesJson(method),
   };
 }

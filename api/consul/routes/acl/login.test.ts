@@ -305,3 +305,15 @@ test("Kubernetes decides which service account a bearer token belongs to", async
   const shown = await call("GET", "acl/auth-method/ci", undefined, reader.SecretID);
   expect(JSON.parse(shown.text).Config).toMatchObject({ Host: url, ServiceAccountJWT: "<hidden>" });
 });
+
+test("a login names its token by the method's TokenNameFormat", async () => {
+  const { acl, call, login } = await withMethod();
+  expect(await login()).not.toHaveProperty("Name");
+  const method = { Config: config, TokenNameFormat: "${auth_method_type}-${value.name}-${value.team}" };
+  expect(await acl("PUT", "auth-method/ci", method)).toMatchObject(method);
+  expect((await login()).Name).toMatch(/^jwt-Web--\d+$/);
+  expect((await login(jwt({ sub: "x".repeat(2000) }))).Name).toMatch(/^jwt-x{252}-\d+$/);
+  expect(await call("PUT", "acl/auth-method/ci", { ...method, TokenNameFormat: "${who}" })).toMatchObject(
+    refusal(400, "unknown variable"),
+  );
+});

@@ -9,6 +9,7 @@ import { noteLimited, Shares } from "../../../../base/queue/index.ts";
 import type { AuthMethodEntry } from "../../../../registry/index.ts";
 import { secretOf } from "../../../access/access.ts";
 import { boundGrants } from "../../../access/login/bindings.ts";
+import { tokenName } from "../../../access/login/token-name.ts";
 import { loginDenied, loginLimits } from "../../../access/login/verifier.ts";
 import { verifierOf } from "../../../access/login/verifiers.ts";
 import { sourceOf } from "../../../http/request-client.ts";
@@ -57,8 +58,10 @@ export function loginRoutes(context: AclContext): Route[] {
     const grants = await boundGrants(acl, method, identity, context.registry.datacenter).finally(
       assertUnchanged,
     );
+    const displayName = tokenName(method, identity);
     const token = await writer.createToken({
       ...grants,
+      ...(displayName && { displayName }),
       description: `token created via login${meta === "{}" ? "" : `: ${meta}`}`,
       local: method.tokenLocality !== "global",
       authMethod: method.id,

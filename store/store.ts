@@ -84,6 +84,8 @@ export interface Txn {
   readonly compare?: readonly Compare[];
   readonly success: readonly Operation[];
   readonly failure?: readonly Operation[];
+  /** Allows `largeTxnFactor` times the operations. An etcd with the default `--max-txn-ops` refuses those, so only a client's own transaction sets it. */
+  readonly mayBeLarge?: true;
 }
 
 export type OperationResult =

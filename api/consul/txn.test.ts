@@ -185,16 +185,27 @@ describe("the catalog", () => {
 });
 
 describe("limits", () => {
-  test("64 operations are accepted, 65 are 413, and so is a body of more than 512 KiB", async () => {
+  test("128 operations are accepted, 129 are 413, and so is a body of more than 512 KiB", async () => {
     const api = await startApi();
-    const sets = Array.from({ length: 65 }, (_, at) => kv("set", `k${at}`, { Value: base64("1") }));
-    expect((await txn(api, sets.slice(1))).json.Results).toHaveLength(64);
+    const sets = Array.from({ length: 129 }, (_, at) => kv("set", `k${at}`, { Value: base64("1") }));
+    expect((await txn(api, sets.slice(1))).json.Results).toHaveLength(128);
     expect(await txn(api, sets)).toMatchObject({
       status: 413,
-      text: "Transaction contains too many operations (65 > 64)",
+      text: "Transaction contains too many operations (129 > 128)",
     });
     const big = [kv("set", "big", { Value: "A".repeat(512 * 1024) })];
     expect(await txn(api, big)).toMatchObject({ status: 413, text: expect.stringContaining("too large") });
+  });
+
+  test("128 operations are accepted although each takes several of the store", async () => {
+    const api = await startApi();
+    const nodes = (Verb: string) =>
+      Array.from({ length: 128 }, (_, at) => ({
+        Node: { Verb, Node: { Node: `e${at}`, Address: "192.0.2.1" } },
+      }));
+    expect((await txn(api, nodes("set"))).json.Results).toHaveLength(128);
+    expect((await txn(api, nodes("delete"))).status).toBe(200);
+    expect(api.registry.nodes()).toHaveLength(1);
   });
 
   test.each([

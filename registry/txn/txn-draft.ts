@@ -73,6 +73,11 @@ export class TxnDraft {
   }
 
   txn(): Txn {
-    return { compare: [...this.#compares.values()], success: this.#operations, failure: [] };
+    return {
+      compare: [...this.#compares.values()],
+      success: this.#operations,
+      failure: [],
+      mayBeLarge: true,
+    };
   }
 }

@@ -106,7 +106,7 @@ function write(
   const decision = decideWrite(current, change);
   if (decision.kind === "refused") return { refused };
   if (decision.kind === "keep") return shown(draft, key, true);
-  // The key is not read back: with its history, a write would take three operations, and 64 would not fit the store.
+  // The key is not read back: with its history, a write would take three operations, and 64 would not fit etcd's default limit.
   const record = { key, ...decision.record };
   const indexes = draft.put(kvKey(key), encodeKv(decision.record), record);
   return (results, revision) => [

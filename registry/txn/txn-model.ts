@@ -10,7 +10,7 @@ import type {
 } from "../model.ts";
 
 /** Operations per transaction; more return 413. */
-export const txnOperationsMax = 64;
+export const txnOperationsMax = 128;
 
 export const kvVerbs = [
   "set",

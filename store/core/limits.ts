@@ -35,6 +35,9 @@ export const defaultStoreLimits = {
   restoreStallMs: 10_000,
 };
 
+/** A client's operation takes up to five of the store, as the removal of a node does. */
+const largeTxnFactor = 8;
+
 export type StoreLimits = Readonly<typeof defaultStoreLimits>;
 
 /** Upper bound of a key's size as UTF-8; exact for ASCII. */
@@ -54,7 +57,7 @@ export function checkTxn(txn: Txn, limits: StoreLimits): void {
     exceeds(
       `${name} operations`,
       operations.length,
-      limits.operationsMax,
+      limits.operationsMax * (txn.mayBeLarge ? largeTxnFactor : 1),
       "operationsMax",
       "split the transaction",
     );

@@ -42,6 +42,7 @@ export type FailureClass =
   | { readonly kind: "token" }
   | { readonly kind: "unknown" };
 
+const operationsAdvice = "write fewer keys per transaction, or raise --max-txn-ops if you run etcd yourself";
 const largeAdvice = "write less per transaction, or raise --max-request-bytes if you run etcd yourself";
 
 export function classify(error: CallFailure, action: string): FailureClass {
@@ -75,10 +76,7 @@ export function classify(error: CallFailure, action: string): FailureClass {
     case statusCode.invalidArgument:
       if (text.includes("auth store is old")) return { kind: "token" };
       if (text.includes("too large") || text.includes("too many operations"))
-        return refused(
-          "STORE_LIMIT",
-          text.includes("too large") ? largeAdvice : "write fewer keys per transaction",
-        );
+        return refused("STORE_LIMIT", text.includes("too large") ? largeAdvice : operationsAdvice);
       if (text.includes("user name") || text.includes("authentication"))
         return refused("STORE_DENIED", "check --store-user and --store-secret");
       return refused("STORE_UNAVAILABLE", "see etcd's log");

@@ -43,3 +43,23 @@ test("policies of the maximum size fit into etcd's default request, alone and st
   const { items } = await store.range(networkPoliciesPrefix);
   expect(items.map((item) => item.value.length)).toEqual(Array(3).fill(policyBytesMax));
 });
+
+test("a large transaction needs a higher --max-txn-ops, and its refusal names that option", async () => {
+  const keys = Array.from({ length: 128 }, (_, at) => `k${at}`);
+  const txn = {
+    compare: keys.map((key) => ({ key, exists: false })),
+    success: [...keys, ...keys].map((key) => ({ op: "put", key, value: Buffer.from("1") }) as const),
+    mayBeLarge: true,
+  } as const;
+  const plain = await cluster.open("large-txn/");
+  await expect(plain.txn(txn)).rejects.toMatchObject({
+    code: "STORE_LIMIT",
+    message: expect.stringContaining("--max-txn-ops"),
+  });
+  expect((await plain.range("k")).items).toEqual([]);
+  await plain.close();
+  await cluster.dispose();
+  cluster = await EtcdCluster.start({ size: 1, flags: ["--unsafe-no-fsync", "--max-txn-ops=2049"] });
+  const store = await cluster.open("large-txn/");
+  expect((await store.txn(txn).finally(() => store.close())).succeeded).toBe(true);
+});

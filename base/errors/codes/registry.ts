@@ -127,7 +127,7 @@ export const registryCodes = {
    */
   REGISTRY_TOKEN_UNKNOWN: { http: 403 },
   /**
-   * The transaction has more than 64 operations, or the request would delete or read more than 250,000 keys in one step, or read more than
+   * The transaction has more than 128 operations, or the request would delete or read more than 250,000 keys in one step, or read more than
    * 64 MiB recursively beside a write. Nothing was written.
    * Fix: Split it. Delete a large folder in several requests, with longer prefixes, and read it with `?recurse`.
    */

@@ -20,6 +20,9 @@ import {
 import { byName, type DeclarationHost, type Kind, type ReadFile, secretOf, withoutEmpty } from "./kind.ts";
 import type { Entry, KeyValue } from "./schema.ts";
 
+/** With their history, that many keys fit into a transaction of an etcd with default limits. */
+const batchOperationsMax = 64;
+
 interface Key {
   readonly name: string;
   readonly value: string | { readonly base64: string };
@@ -62,7 +65,7 @@ export function keyKind(host: DeclarationHost): Kind<Entry<"keys">, Key> {
     put: ({ name, value }) => writer.kvPut(name, bytesOf(value), { flags: flagsOf(name) }),
     remove: ({ name }) => writer.kvDelete(name),
     batch: {
-      max: registryLimits.txnOperationsMax,
+      max: batchOperationsMax,
       put: (specs) =>
         runTxn(
           writer,
@@ -182,7 +185,7 @@ export function serviceKind({ registry, writer }: DeclarationHost): Kind<Entry<"
     put: (spec) => putAll([spec]),
     remove: (spec) => removeAll([spec]),
     // Each service may need its node too.
-    batch: { max: registryLimits.txnOperationsMax / 2, put: putAll, remove: removeAll },
+    batch: { max: batchOperationsMax / 2, put: putAll, remove: removeAll },
     declare(spec) {
       const { kind, ports } = registry.serviceOfNode(spec.node, spec.id) ?? {};
       return kind || ports?.length || spec.address === "" ? undefined : spec;

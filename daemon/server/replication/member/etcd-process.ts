@@ -260,6 +260,8 @@ export class EtcdProcess {
       "--auto-compaction-mode=periodic",
       `--auto-compaction-retention=${this.#limits.historyMinutes}m`,
       this.#quota(isLearner && isNearQuota(this.#directory.databaseBytes, this.#limits)),
+      // Twice the store's largest transaction, because one that writes a key twice first reads every key, and one for the guard.
+      "--max-txn-ops=2049",
       `--max-request-bytes=${this.#limits.requestBytesMax}`,
       "--logger=zap",
       "--log-outputs=stderr",

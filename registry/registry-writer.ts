@@ -102,7 +102,7 @@ export class RegistryWriter implements RegistryWrites {
       new (await import("./snapshot/snapshot-writer.ts")).SnapshotWriter(options.store, options.registry);
     const newId = options.newId ?? randomUUID;
     const sessions = options.sessionsMax ?? sessionsMax;
-    this.#sessions = new SessionWriter(keeping, options.registry, newId, sessions);
+    this.#sessions = new SessionWriter(keeping, options.registry, options.clock, newId, sessions);
     this.#sessionQuota = new Quota(sessions, () => this.#registry.status().sessions, writeQueue());
     this.#queries = async () =>
       new (await import("./query/query-writer.ts")).QueryWriter(options.store, options.registry, newId);

@@ -1,6 +1,7 @@
 /** Tests the access of a tenant's token and of the anonymous token to keys, sessions and queries. */
 import { expect, test } from "vitest";
 import { anonymousTokenId, Rights } from "../../registry/index.ts";
+import { raiseLevel } from "../../test/fixtures/api.ts";
 import { tenantFabric } from "../../test/fixtures/tenant-fabric.ts";
 
 const session = { Node: "n1", NodeChecks: [] };
@@ -84,4 +85,14 @@ test("the rights of a tenant's token grant nothing without its tenant", async ()
   const { tenant, ...known } = await ask(physics, "GET", "/v1/heddle/acl/rights");
   expect(new Rights({ ...known, tenant }).allows("service", "physics-db", "write")).toBe(true);
   expect(new Rights(known).allows("service", "physics-db", "read")).toBe(false);
+});
+
+test("a tenant's session does not change the operator's check that follows its name", async () => {
+  const fabric = await tenantFabric();
+  const { ask, root, physics } = fabric;
+  await raiseLevel(fabric);
+  const Check = { CheckID: "tied", Type: "session", Definition: { SessionName: "alive" } };
+  await ask(root, "PUT", "/v1/catalog/register", { Node: "worker", Address: "192.0.2.8", Check });
+  await ask(physics, "PUT", "/v1/session/create", { Node: "worker", Name: "alive", NodeChecks: [] });
+  expect(await ask(root, "GET", "/v1/health/node/worker")).toMatchObject([{ Status: "critical" }]);
 });

@@ -1,7 +1,7 @@
 /** Sessions and locks over HTTP, as clients use them for leader election. */
 import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { type Api, call, nodeRecord, startApi, until } from "../../test/fixtures/api.ts";
+import { type Api, call, nodeRecord, raiseLevel, startApi, until } from "../../test/fixtures/api.ts";
 
 async function parsed(api: Api, line: string) {
   return JSON.parse((await call(api, line)).text);
@@ -298,4 +298,36 @@ test("Consul's npm client creates, renews and destroys sessions and locks with t
   await consul.session.destroy(ID);
   expect(await consul.session.get(ID)).toBeUndefined();
   await expect(consul.session.renew(ID)).rejects.toThrow("not found");
+});
+
+describe("a check of the type session", () => {
+  const Check = { CheckID: "tied", Name: "tied", Type: "session", Definition: { SessionName: "alive" } };
+  const register = (api: Api, fields: object = {}) =>
+    call(api, "PUT /v1/catalog/register", { Node: "worker", Address: "192.0.2.8", Check, ...fields });
+
+  test("passes from the start of a session with its name until the end of the last one", async () => {
+    const api = await startApi();
+    await raiseLevel(api);
+    await register(api);
+    const check = async () => (await parsed(api, "GET /v1/health/node/worker"))[0];
+    const session = { Node: "worker", Name: "alive", NodeChecks: ["tied"] };
+    await create(api, { ...session, Name: "other" });
+    await create(api, { Name: "alive" });
+    expect(await check()).toMatchObject({ ...Check, Status: "critical" });
+    const first = await create(api, session);
+    const second = await create(api, session);
+    expect((await check()).Status).toBe("passing");
+    await call(api, `PUT /v1/session/destroy/${first}`);
+    expect((await check()).Status).toBe("passing");
+    await call(api, `PUT /v1/session/destroy/${second}`);
+    expect((await check()).Status).toBe("critical");
+  });
+
+  test("is refused where it would not follow its session", async () => {
+    const api = await startApi();
+    expect((await register(api)).text).toContain("heddle upgrade finish");
+    await raiseLevel(api);
+    expect((await register(api, { Check: { ...Check, Definition: {} } })).text).toContain("SessionName");
+    expect((await register(api, { Node: "n1", SkipNodeUpdate: true })).text).toContain("outside the fabric");
+  });
 });

@@ -6,6 +6,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { formatGoDuration } from "../go-duration.ts";
 import type { SessionBehavior, SessionRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
+import { followsSession } from "./session-checks.ts";
 
 /** Minimum TTL of a session. */
 export const sessionTtlMinMs = 10_000;
@@ -71,9 +72,10 @@ export function whyInvalid(
   if (registry.node(session.node)?.name.toLowerCase() !== session.node.toLowerCase())
     return "Missing node registration";
   for (const id of [...session.nodeChecks, ...session.serviceChecks]) {
-    const status = registry.checkOfNode(session.node, id)?.status;
-    if (status === undefined) return `Missing check '${id}' registration`;
-    if (status === "critical") return `Check '${id}' is in critical state`;
+    const check = registry.checkOfNode(session.node, id);
+    if (!check) return `Missing check '${id}' registration`;
+    // Such a check is critical until its session exists.
+    if (check.status === "critical" && !followsSession(check)) return `Check '${id}' is in critical state`;
   }
   return undefined;
 }

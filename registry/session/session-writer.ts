@@ -8,6 +8,7 @@
  * deletes the session. If a server dies in between, the mark remains, and another server continues
  * (expire-sessions.ts).
  */
+import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import {
   again,
@@ -36,6 +37,7 @@ import type { RegistryReads } from "../reads.ts";
 import { attemptsMax, contention, transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
 import { leaseMsOf, planSession, type SessionSpec, sessionInvalid, whyInvalid } from "./plan-session.ts";
+import { checksBehind, statusChange } from "./session-checks.ts";
 
 /** Sessions; further ones return 429. */
 export const sessionsMax = 50_000;
@@ -50,11 +52,13 @@ interface Created {
 export class SessionWriter {
   readonly #store: Store;
   readonly #registry: RegistryReads;
+  readonly #clock: Clock;
   readonly #newId: () => string;
   readonly #ends = writeQueue();
   readonly #max: number;
 
-  constructor(store: Store, registry: RegistryReads, newId: () => string, max: number) {
+  constructor(store: Store, registry: RegistryReads, clock: Clock, newId: () => string, max: number) {
+    this.#clock = clock;
     this.#max = max;
     this.#store = store;
     this.#registry = registry;
@@ -71,10 +75,11 @@ export class SessionWriter {
       );
     }
     if (whyInvalid(this.#registry, spec) !== undefined) await this.#registry.barrier();
-    return this.#withLease(spec, leaseMs, async (session) => ({
-      id: session.id,
-      revision: await this.#write(session),
-    }));
+    return this.#withLease(spec, leaseMs, async (session) => {
+      const created = await this.#write(session);
+      const isFollowed = session.name !== "" && !this.#registry.node(session.node)?.fabric;
+      return { id: session.id, revision: isFollowed ? await this.#updateChecks(session, created) : created };
+    });
   }
 
   /**
@@ -113,7 +118,9 @@ export class SessionWriter {
   end(id: string): Promise<number | undefined> {
     return this.#ends.run(id, async () => {
       const { session, revision } = await this.#mark(id);
-      return session && this.#release(session, revision);
+      if (!session) return undefined;
+      await this.#updateChecks(session, revision);
+      return this.#release(session, revision);
     });
   }
 
@@ -155,6 +162,26 @@ export class SessionWriter {
       return { session, writes: stored.ending ? [] : [{ op: "put", key, value: encodeSession(session) }] };
     };
     return update(this.#store, key, contentionOf("end", id), mark);
+  }
+
+  /**
+   * Updates the checks that follow the session, as long as its record stays that of revision `written`. Returns the revision of the
+   * last change.
+   */
+  async #updateChecks(session: SessionRecord, written: number): Promise<number> {
+    const unchanged: Compare = { key: sessionKey(session.id), modRevision: written };
+    let known = written;
+    for (let failures = 0; failures < attemptsMax;) {
+      await this.#registry.applied(known);
+      if (this.#registry.session(session.id)?.modifyIndex !== written) return known;
+      const checks = checksBehind(this.#registry, session).slice(0, writesPerTxnMax);
+      if (checks.length === 0) return known;
+      const { compare, success } = statusChange(checks, session, this.#clock.wallMs());
+      const { succeeded, revision } = await this.#store.txn(transaction([unchanged, ...compare], success));
+      known = revision;
+      if (!succeeded) failures++;
+    }
+    throw contentionOf("update the checks of", session.id).error();
   }
 
   /** Each chunk of keys has its own attempts. Another server may end the session too, and its progress counts. */

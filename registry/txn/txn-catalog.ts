@@ -17,6 +17,7 @@ import {
 } from "../keys.ts";
 import { type Indexes, livenessCheckId } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
+import { sessionCheckRefusal } from "../session/session-checks.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import type { Step } from "./txn-kv.ts";
 import type { CheckOperation, NodeOperation, ServiceOperation, TxnOutcome } from "./txn-model.ts";
@@ -105,7 +106,7 @@ export function stepCheck(
   if (writes && record.serviceId !== "" && !known) return { refused: "Missing service registration" };
   if (writes && isInternal(known))
     return { refused: internalRefusal("add a check to service", record.serviceId) };
-  const conflict = writes && checkConflict(current, record);
+  const conflict = writes && (checkConflict(current, record) ?? sessionCheckRefusal(registry, record));
   if (conflict) return { refused: conflict };
   const written = {
     ...withChangeTime(record, current, nowMs),

@@ -41,7 +41,7 @@ export function readExternalProbe(body: BodyFields | undefined): ExternalProbe |
     return ms === 0 ? undefined : formatGoDuration(ms);
   };
   take(text, "HTTP", "Method", "Body", "TLSServerName", "TCP", "UDP", "GRPC", "H2PING");
-  take(text, "OSService", "DockerContainerID", "Shell", "AliasNode", "AliasService");
+  take(text, "OSService", "DockerContainerID", "Shell", "AliasNode", "AliasService", "SessionName");
   take(flag, "TLSSkipVerify", "DisableRedirects", "TCPUseTLS", "GRPCUseTLS", "H2PingUseTLS");
   take(duration, "Interval", "Timeout", "DeregisterCriticalServiceAfter", "TTL");
   take((name) => body.textsMap(name), "Header");

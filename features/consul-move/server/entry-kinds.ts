@@ -218,13 +218,13 @@ const tokens: EntryKind = {
   },
 };
 
-const checkFields = ["CheckID", "Name", "Status", "Notes", "Output", "ServiceID", "Definition"];
+const checkFields = ["CheckID", "Name", "Status", "Notes", "Output", "ServiceID", "Type", "Definition"];
 
-/** Consul's catalog takes any word, and treats an unknown one like a warning. */
-function withKnownStatus(check: Json): Json {
-  return check["Status"] === "passing" || check["Status"] === "critical"
-    ? check
-    : { ...check, Status: "warning" };
+/** Consul's catalog takes any status, and treats an unknown one like a warning. Only the type `session` has an effect. */
+function comparedCheck({ Status, Type, ...check }: Json): Json {
+  const isKnown = Status === "passing" || Status === "critical";
+  const followsSession = Type === "session" && Object(check["Definition"]).SessionName;
+  return { ...check, Status: isKnown ? Status : "warning", ...(followsSession && { Type }) };
 }
 
 /** A node without an agent, with its services and checks. */
@@ -249,7 +249,7 @@ const externalNodes: EntryKind = {
           "ID",
           serviceFields,
         ),
-        Checks: byId((checksOf.get(shown["Node"]) ?? []).map(withKnownStatus), "CheckID", checkFields),
+        Checks: byId((checksOf.get(shown["Node"]) ?? []).map(comparedCheck), "CheckID", checkFields),
       };
       const loss = services.some(({ Kind, Connect }) => Kind || Object(Connect).Native)
         ? "its proxies, gateways and native services are part of the service mesh"

@@ -75,3 +75,13 @@ test("a token's Name and a method's TokenNameFormat move, and so does the remova
   await copy("token", from, to);
   expect(await to.acl("GET", path)).not.toHaveProperty("Name");
 });
+
+test("a check that follows a session moves with its type", async () => {
+  const from = await aclApi();
+  const to = await aclApi();
+  for (const side of [from, to]) await raiseLevel(side);
+  const Check = { CheckID: "tied", Type: "session", Status: "passing", Definition: { SessionName: "alive" } };
+  await from.call("PUT", "catalog/register", { Node: "worker", Address: "192.0.2.8", Check });
+  await copy("external node", from, to);
+  expect(JSON.parse((await to.call("GET", "health/node/worker")).text)).toMatchObject([Check]);
+});

@@ -9,6 +9,7 @@ import type { ApiOptions } from "./api-options.ts";
 import { ApiClient } from "./client/client.ts";
 import { createApi } from "./create-api.ts";
 import type { FabricBackend } from "./heddle/fabric-backend.ts";
+import { cleanPath } from "./http/clean-path.ts";
 import type { ApiRequest } from "./http/request.ts";
 
 const self = {
@@ -355,6 +356,11 @@ test("no malformed request causes a crash, a hang or an internal error", async (
         .join("&");
       const target = `${route}${rest}?wait=1ms&${text}`;
       const answer = await handle({ method, target, headers: {}, body, signal: AbortSignal.timeout(5000) });
+      if (answer.status === 301) {
+        expect(answer.headers["Location"]).toBe(target.replace(/^[^?]*/, cleanPath));
+        expect(answer.headers["Location"]).not.toBe(target);
+        return;
+      }
       // 500 is Consul's refusal of sessions, and 429 its warning; an internal error would be in `errors`.
       expect(
         [200, 400, 401, 404, 405, 409, 413, 429, 500, 501],

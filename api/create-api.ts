@@ -41,6 +41,7 @@ import { fabricStatusPath } from "./heddle/fabric-status.ts";
 import * as heddle from "./heddle/index.ts";
 import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
+import { redirectToClean } from "./http/clean-path.ts";
 import { httpStatusOf, isRefusal } from "./http/error-status.ts";
 import { Query } from "./http/query.ts";
 import {
@@ -113,6 +114,8 @@ export function createApi(options: ApiOptions): ApiHandler {
 
   // Adds a single promise, because each waiting request keeps it.
   const handle: ApiHandler = (received) => {
+    const redirect = redirectToClean(received);
+    if (redirect) return Promise.resolve(redirect);
     const request = withSecretInHeader(received);
     const refused = (error: unknown) => refuse(error, request);
     try {

@@ -1,6 +1,6 @@
 /**
  * `/v1/kv/<key>`: the key/value store with Consul's rules. The index of a single key is its ModifyIndex. A missing
- * key is 404 with an empty body and the headers of a read.
+ * key is 404 with an empty body and the headers of a read. A read of `a//b` finds `a/b`, as in Consul, unless keys have that very name.
  */
 
 import { FabricError } from "../../../base/errors/index.ts";
@@ -9,8 +9,9 @@ import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, type ReadContext } from "../../blocking/blocking.ts";
 import { jsonList, jsonTextList } from "../../blocking/json-list.ts";
 import { assertDatacenter, refuseUnsupported } from "../../blocking/read-mode.ts";
+import { cleanPath } from "../../http/clean-path.ts";
 import { badRequest, type Query } from "../../http/query.ts";
-import { type ApiResponse, empty } from "../../http/request.ts";
+import { type ApiResponse, empty, pathOf } from "../../http/request.ts";
 import { argument, type Call, json, type Route } from "../../http/route.ts";
 import { kvEntryJson } from "../json/kv-json.ts";
 
@@ -29,18 +30,34 @@ export function kvRoutes(
 }
 
 function read(context: ReadContext, call: Call): ApiResponse | Promise<ApiResponse> {
-  const { query, rest: key } = call;
-  if (query.has("recurse") || query.has("keys")) {
-    return blockingRead(context, call, { kind: "kvPrefix", prefix: key }, (headers, reads) =>
-      query.has("keys") ? listKeys(reads, call, headers) : list(reads.kvList(key), call, headers),
-    );
-  }
-  argument(call, "Missing key name");
-  return blockingRead(context, call, { kind: "kv", key }, (headers, reads) => {
+  const { query, request, rest: given } = call;
+  const isTree = query.has("recurse") || query.has("keys");
+  if (!isTree) argument(call, "Missing key name");
+  const answer = (key: string, headers: Record<string, string>, reads: ContentReads) => {
+    if (query.has("keys")) return listKeys(reads, call, key, headers);
+    if (isTree) return list(reads.kvList(key), call, headers);
     const entry = reads.kv(key);
     if (!entry) return empty(404, headers);
     return query.has("raw") ? raw(entry, headers) : list([entry], call, headers);
-  });
+  };
+  const path = pathOf(request.target);
+  // Encoded slashes mean exactly that key.
+  const clean = cleanPath(path) === path ? given : cleanPath(`/${given}`).slice(1);
+  const isStored = (reads: ContentReads) =>
+    isTree
+      ? reads.kvKeys(given).length > 0
+      : call.rights().allows("key", given, "read") && reads.kv(given) !== undefined;
+  if (clean === given || isStored(context.reads(call))) {
+    const topic = isTree
+      ? ({ kind: "kvPrefix", prefix: given } as const)
+      : ({ kind: "kv", key: given } as const);
+    return blockingRead(context, call, topic, (headers, reads) => answer(given, headers, reads));
+  }
+  // A key may appear under either name.
+  const prefix = given.slice(0, `/${given}`.search(/\/\.?\//));
+  return blockingRead(context, call, { kind: "kvPrefix", prefix }, (headers, reads) =>
+    answer(isStored(reads) ? given : clean, headers, reads),
+  );
 }
 
 function list(entries: readonly KvEntry[], call: Call, headers: Record<string, string>): ApiResponse {
@@ -48,8 +65,13 @@ function list(entries: readonly KvEntry[], call: Call, headers: Record<string, s
 }
 
 /** Returns an empty list for the whole store, and 404 for a prefix without keys. */
-function listKeys(reads: ContentReads, call: Call, headers: Record<string, string>): ApiResponse {
-  const { query, rest: prefix } = call;
+function listKeys(
+  reads: ContentReads,
+  call: Call,
+  prefix: string,
+  headers: Record<string, string>,
+): ApiResponse {
+  const { query } = call;
   const keys = reads.kvKeys(prefix, query.get("separator") || query.get("seperator"));
   return keys.length === 0 && prefix !== ""
     ? empty(404, headers)

@@ -328,3 +328,4 @@ export const loadMajority = async () => ({
   ...(await import("./majority/majority.ts")),
   ...(await import("./majority/seat-keeper.ts")),
 });
+export { assertQueryStaysInTenant } from "./tenancy/tenant-queries.ts";

@@ -4,6 +4,7 @@
  */
 
 import {
+  assertQueryStaysInTenant,
   catalogNodeName,
   type RegistryReads,
   type RegistryWrites,
@@ -103,6 +104,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     createQuery: (query, wishedId) =>
       writer.withinQuotas({ tenant: rights.tenant, queries: 1 }, async () => {
         assertQuery(query, true);
+        if (rights.tenant !== undefined) assertQueryStaysInTenant(query, registry.acl.tenants);
         // Clients may still ask for the ID of a deleted query, and an ID needs no right to a name.
         const mayChoose = rights.tenant === undefined && rights.allows("operator", "", "write");
         return writer.createQuery(query, mayChoose ? wishedId : undefined);
@@ -110,6 +112,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
     async updateQuery(id, query) {
       assertQuery(registry.query(id));
       assertQuery(query);
+      if (rights.tenant !== undefined) assertQueryStaysInTenant(query, registry.acl.tenants);
       return writer.updateQuery(id, query);
     },
     async deleteQuery(id) {

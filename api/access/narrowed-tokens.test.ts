@@ -56,7 +56,7 @@ test.each([
     rule("query_prefix", "physics-", "read"),
     "POST",
     "/v1/query",
-    { Name: "physics-q", Service: { Service: "a" } },
+    { Name: "physics-q", Service: { Service: "physics-a" } },
   ],
   [rule("session_prefix", "", "read"), ...session],
   [rule("session", "n1", "deny"), ...session],

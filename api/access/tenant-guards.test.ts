@@ -96,3 +96,17 @@ test("a tenant's session does not change the operator's check that follows its n
   await ask(physics, "PUT", "/v1/session/create", { Node: "worker", Name: "alive", NodeChecks: [] });
   expect(await ask(root, "GET", "/v1/health/node/worker")).toMatchObject([{ Status: "critical" }]);
 });
+
+test("a tenant's query names its services with the prefix, because `db` would be the operator's", async () => {
+  const { call, ask, physics } = await tenantFabric();
+  const query = (Service: object) => ({ Name: "physics-q", Service: { Service: "physics-db", ...Service } });
+  const refused = expect.stringContaining('"db" is no service of tenant physics');
+  const wrong = [{ Service: "db" }, { Failover: { Targets: [{ Service: "db" }] } }].map(query);
+  for (const body of wrong) expect((await call(physics, "POST", "/v1/query", body)).text).toEqual(refused);
+  const { ID } = await ask(physics, "POST", "/v1/query", query({}));
+  for (const body of wrong)
+    expect((await call(physics, "PUT", `/v1/query/${ID}`, body)).text).toEqual(refused);
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: templates of queries have this syntax
+  const template = { ...query({ Service: "${name.full}" }), Template: { Type: "name_prefix_match" } };
+  expect((await call(physics, "PUT", `/v1/query/${ID}`, template)).status).toBe(200);
+});

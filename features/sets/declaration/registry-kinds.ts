@@ -6,6 +6,7 @@ import {
   addressOfNode,
   assertKey,
   assertQuery,
+  assertQueryStaysInTenant,
   assertValue,
   catalogNodeName,
   derivedNodeId,
@@ -224,6 +225,7 @@ export function queryKind({ registry, writer }: DeclarationHost): Kind<Entry<"qu
     },
     subjects: ({ name }) => [["query", name]],
     topic: () => ({ kind: "queries" }),
+    check: (spec) => assertQueryStaysInTenant(recordOf(spec), registry.acl.tenants),
     put(spec) {
       const id = registry.queryNamed(spec.name)?.id;
       return id ? writer.updateQuery(id, recordOf(spec)) : writer.createQuery(recordOf(spec));

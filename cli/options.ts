@@ -10,6 +10,7 @@ import type { LogFormat, LogLevel, ServerOptions } from "../daemon/index.ts";
 import { assertMeta, defaultAgentLimits } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import type { LimitSettings } from "./config/limit-settings.ts";
+import type { TtlFlags } from "./dns-ttls.ts";
 import { keyValues } from "./key-values.ts";
 import type { KubernetesFlags } from "./kubernetes-options.ts";
 import type { NamingFlags } from "./naming-schemes.ts";
@@ -99,7 +100,7 @@ export interface WireguardFlags {
   readonly wireguardKeyLifetime: string;
 }
 
-export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags, WireguardFlags {
+export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags, TtlFlags, WireguardFlags {
   readonly aclTokenFile?: string;
   readonly aclDnsTokenFile?: string;
   readonly joinToken?: string;

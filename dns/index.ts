@@ -41,6 +41,7 @@ export { knownNamingSchemes, loadNamingSchemes, type NamingOptions } from "./kno
 export { dnsLimitDefaults } from "./limits.ts";
 export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/mesos-directory.ts";
 export type { FabricServer, NamingCatalog, NamingScheme } from "./naming/naming-scheme.ts";
+export type { TtlPolicy } from "./naming/service-records.ts";
 export type { DnsServerOptions, ForwardOptions, TlsOptions } from "./options.ts";
 export type { DockerClient, Neighbours } from "./resolver/neighbours.ts";
 export { type AnswerListener, ignoreAnswer, type LookupGuard } from "./serve/lookup-guard.ts";

@@ -24,6 +24,7 @@ import { withDiskThreads } from "../../store/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
 import { assertForwardable, dnsDomainsOption } from "../dns-domains.ts";
+import { dnsTtls } from "../dns-ttls.ts";
 import { invocation } from "../invocation.ts";
 import { clustersOption, nodeClusterOption } from "../kubernetes-options.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
@@ -374,6 +375,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
       panicThreshold: share("--panic-threshold", flags.panicThreshold),
       subsetMax: wholeNumber("--subset", flags.subset, 0, 65_535),
       flapDamping: flags.flapDamping ?? false,
+      ttl: dnsTtls(flags),
       namingSchemes: { ...namingSchemes(flags), ...(flags.stubZones && { skydnsStubs: true }) },
     },
     vxlanPort: wholeNumber("--vxlan-port", flags.vxlanPort, 1, 65_535),

@@ -25,7 +25,7 @@ export interface Config {
 }
 
 /** These take a list of `KEY=VALUE`, which may be written as a mapping. */
-const pairKeys = new Set(["node-meta", "forward"]);
+const pairKeys = new Set(["node-meta", "forward", "dns-service-ttl"]);
 
 /** @throws CLI_USAGE with `path` and the line */
 export function parseConfig(path: string, text: string): Config {

@@ -173,6 +173,14 @@ export function agentOptions(command: Command): Command {
       "--forward <zone=servers...>",
       "resolvers for the names of one DNS domain, for example corp.example=10.0.0.1,10.0.0.2",
     )
+    .option(
+      "--dns-service-ttl <service=duration...>",
+      "TTL of a service's DNS answers, for example web=30s; a name that ends with * is a prefix (default: 0s)",
+    )
+    .option(
+      "--dns-node-ttl <duration>",
+      "TTL of the DNS answers for nodes, containers and addresses (default: 0s)",
+    )
     .option("--dns-tls-cert <file>", "certificate for DNS over TLS (PEM)")
     .option("--dns-tls-key <file>", "private key of --dns-tls-cert (PEM)")
     .option("--dns-tls-port <port>", "port for DNS over TLS", "853")

@@ -2,7 +2,7 @@
 
 import type { Cidr, Ip, IpRange } from "../../base/addr/index.ts";
 import type { Fault } from "../../base/errors/index.ts";
-import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
+import type { ForwardOptions, NameServer, NamingOptions, TlsOptions, TtlPolicy } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
 import type { NodeUnderlay } from "./address/underlay.ts";
@@ -122,6 +122,8 @@ export interface AnswerOptions {
   /** Maximum number of instances per answer; 0 = all. */
   readonly subsetMax: number;
   readonly flapDamping: boolean;
+  /** Default: 0 for all names. */
+  readonly ttl?: Partial<TtlPolicy>;
   readonly namingSchemes: NamingOptions;
 }
 

@@ -107,8 +107,7 @@ export interface TtlPolicy {
 }
 
 export function serviceTtl(policy: TtlPolicy, service: string): number {
-  const exact = policy.serviceSeconds[service];
-  if (exact !== undefined) return exact;
+  if (Object.hasOwn(policy.serviceSeconds, service)) return policy.serviceSeconds[service] ?? 0;
   let best = { length: -1, seconds: 0 };
   for (const [pattern, seconds] of Object.entries(policy.serviceSeconds)) {
     const prefix = pattern.slice(0, -1);

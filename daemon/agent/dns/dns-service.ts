@@ -193,6 +193,7 @@ export class DnsService {
       networks: this.#options.networks,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },
+      ttl: answers.ttl ?? {},
       namingSchemes,
       skydnsStubs: answers.namingSchemes.skydnsStubs,
       subset: { instancesMax: answers.subsetMax, node, zone: this.#options.zone },

@@ -72,6 +72,8 @@ export const settingsShape = z.object({
   acl: z.enum(["off", "allow", "deny"]),
   domains: texts,
   recursors: texts,
+  /** Go durations. Release 0.10.0 has saved none. */
+  ttls: z.object({ node: z.string(), services: z.record(z.string(), z.string()) }).optional(),
   scripts: z.enum(["none", "files", "all"]),
   /** `cert` is "" if Consul has no file for it. */
   tls: z.object({ cert: z.string(), verifiesClients: z.boolean(), clientCa: z.string() }),
@@ -106,6 +108,7 @@ export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
       (domain) => domain.toLowerCase().replace(/\.$/, "") || [],
     ),
     recursors: config.DNSRecursors,
+    ttls: { node: config.DNSNodeTTL, services: config.DNSServiceTTL },
     scripts: config.EnableRemoteScriptChecks ? "all" : scripts,
     tls: {
       cert: isIssued ? "" : tls.CertFile,
@@ -158,7 +161,7 @@ function refusalsOf(config: Config): Sentences {
 }
 
 function lossesOf(config: Config): Sentences {
-  const { Telemetry: telemetry, DNSServiceTTL, DNSNodeTTL, SessionTTLMin } = config;
+  const { Telemetry: telemetry, SessionTTLMin } = config;
   const { TLSMinVersion, CipherSuites } = config.TLS?.HTTPS ?? config;
   const isTlsChosen =
     !/^$|1_?2$/.test(TLSMinVersion) || [...CipherSuites, ...config.TLSCipherSuites].length > 0;
@@ -171,10 +174,6 @@ function lossesOf(config: Config): Sentences {
     [
       config.DNSOnlyPassing,
       "dns_config.only_passing has no counterpart: DNS also returns instances with a warning",
-    ],
-    [
-      [DNSNodeTTL, ...Object.values(DNSServiceTTL)].some((ttl) => ttl !== "0s"),
-      "dns_config.service_ttl and node_ttl are not followed: answers have a TTL of 0",
     ],
     [
       config.DNSARecordLimit > 0,

@@ -64,6 +64,10 @@ test.each<[Partial<ConsulSettings>, object]>([
     { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } },
     { dns: ["127.0.0.1:8600", "172.17.0.1:8600"] },
   ],
+  [
+    { ttls: { node: "1m0s", services: { "*": "5s", web: "0s" } } },
+    { "dns-node-ttl": "1m0s", "dns-service-ttl": ["*=5s", "web=0s"] },
+  ],
   [{ domains: ["sd.example.org", "consul"] }, { "dns-domain": ["sd.example.org"] }],
   [
     { ...https, tls: files },

@@ -42,14 +42,15 @@ export function followSettings(consul: ConsulSettings, host: HostFacts, given: G
     if ((given(key) ?? value).toLowerCase() !== value)
       throw refused(`Consul has ${key} ${value}, but Heddle has ${given(key)}; remove Heddle's setting`);
   const domains = consul.domains.filter((domain) => domain !== "consul");
-  const meta = Object.entries(consul.meta).map(([key, value]) => `${key}=${value}`);
   const all: FollowedSettings = {
     ...identity,
     ...listeners(consul, host, given),
     ...certificates(consul, host, given),
     ...scripts(consul, host, given),
     "http-host": ["any"],
-    "node-meta": meta.length > 0 ? meta : undefined,
+    "node-meta": pairs(consul.meta),
+    "dns-service-ttl": pairs(consul.ttls?.services),
+    "dns-node-ttl": consul.ttls?.node === "0s" ? undefined : consul.ttls?.node,
     "dns-domain": domains.length > 0 ? domains : undefined,
     upstream: consul.recursors.length > 0 ? consul.recursors : undefined,
     "services-dir": host.configDir,
@@ -166,6 +167,11 @@ function scripts({ scripts }: ConsulSettings, { consulUid }: HostFacts, given: G
     [scripts === "all" ? "enable-scripts" : "enable-local-scripts"]: "true",
     "script-user": consulUid?.toString(),
   };
+}
+
+function pairs(values: Readonly<Record<string, string>> = {}): readonly string[] | undefined {
+  const texts = Object.entries(values).map(([key, value]) => `${key}=${value}`);
+  return texts.length > 0 ? texts : undefined;
 }
 
 function parsed(addresses: readonly string[]): readonly HostPort[] {

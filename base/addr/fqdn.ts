@@ -5,7 +5,7 @@
  * host names (RFC 1123).
  */
 import { FabricError } from "../errors/index.ts";
-import { familyOf, type Ip, ipToBytes } from "./ip.ts";
+import { familyOf, type Ip, ipToBytes, isIp } from "./ip.ts";
 
 declare const fqdnBrand: unique symbol;
 
@@ -38,6 +38,11 @@ export function fqdnLabels(name: Fqdn): string[] {
 /** Letters, digits and inner hyphens only (RFC 1123 section 2.1). */
 export function isHostLabel(label: string): boolean {
   return label.length <= labelMax && /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/i.test(label);
+}
+
+/** The name of a node in the fabric: a host name, which may have dots, and leaves room for `.node.DATACENTER.DOMAIN`. */
+export function isNodeHostName(name: string): boolean {
+  return name.length <= labelMax && name.split(".").every(isHostLabel) && !isIp(name);
 }
 
 /** `4.3.2.1.in-addr.arpa` or the nibbles under `ip6.arpa` (RFC 1035 section 3.5, RFC 3596 section 2.5). */

@@ -24,7 +24,7 @@ export {
   subnets,
 } from "./cidr.ts";
 export { fabricDomains, isInDomain } from "./fabric-domains.ts";
-export { type Fqdn, fqdnLabels, isHostLabel, parseFqdn, reverseName } from "./fqdn.ts";
+export { type Fqdn, fqdnLabels, isHostLabel, isNodeHostName, parseFqdn, reverseName } from "./fqdn.ts";
 export {
   compareIp,
   type Family,

@@ -6,7 +6,7 @@ import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ProcessStatus } from "../../api/index.ts";
-import { isHostLabel } from "../../base/addr/index.ts";
+import { isNodeHostName } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
 import { formatDuration, shellWord } from "../../base/text/index.ts";
@@ -205,10 +205,10 @@ export function nodeName(
     keptNodeName(dataDir) ??
     hostName()
   ).toLowerCase();
-  if (isHostLabel(name)) return name;
+  if (isNodeHostName(name)) return name;
   throw new FabricError(
     "CLI_USAGE",
-    `name this node ${JSON.stringify(name)}: expected letters, digits and hyphens, at most 63; set a valid name with --node`,
+    `name this node ${JSON.stringify(name)}: expected letters, digits, hyphens and dots, at most 63; set a valid name with --node`,
   );
 }
 

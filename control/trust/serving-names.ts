@@ -2,7 +2,7 @@
  * The names and addresses in an HTTPS certificate: the names that Consul clients expect, and the node's addresses. The
  * authority takes them from the catalog's record of the requesting node, never from its request.
  */
-import { fabricDomains, type Ip, isHostLabel } from "../../base/addr/index.ts";
+import { fabricDomains, type Ip, isHostLabel, isNodeHostName } from "../../base/addr/index.ts";
 
 /** Subject alternative names; the first one is also the subject. */
 export interface ServingNames {
@@ -23,9 +23,10 @@ export function namesOfNode(
 ): ServingNames {
   const domains = fabricDomains(dnsDomains);
   const name = node.toLowerCase();
-  const ofNode = isHostLabel(name)
+  const ofNode = isNodeHostName(name)
     ? [
-        name,
+        // A node chooses its name, and one with dots could be that of a server or of any other site.
+        ...(isHostLabel(name) ? [name] : []),
         ...domains.flatMap((domain) => [`${name}.node.${domain}`, `${name}.node.${datacenter}.${domain}`]),
       ]
     : [];

@@ -212,3 +212,11 @@ describe("the identity of a node", () => {
     await expect(host.start()).rejects.toMatchObject({ code: "FILES_WRITE_FAILED" });
   });
 });
+
+test("a node's name may have dots, but is no address and has no empty label", async () => {
+  const host = new Host();
+  expect((await host.start({ node: "Web1.example.org" })).name).toBe("web1.example.org");
+  expect((await host.start()).name).toBe("web1.example.org");
+  for (const node of ["192.0.2.1", "a..b", "web1.", `${"a".repeat(60)}.org`])
+    await expect(host.start({ node })).rejects.toMatchObject({ code: "DAEMON_OPTION_INVALID" });
+});

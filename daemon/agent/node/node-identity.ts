@@ -21,7 +21,14 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { familyOf, type Ip, isHostLabel, type Mac, parseMac, privateMac } from "../../../base/addr/index.ts";
+import {
+  familyOf,
+  type Ip,
+  isNodeHostName,
+  type Mac,
+  parseMac,
+  privateMac,
+} from "../../../base/addr/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
 import { shellWord } from "../../../base/text/index.ts";
@@ -142,10 +149,10 @@ function thisHost(): { readonly name: string; readonly machine: Machine } {
 /** @throws DAEMON_OPTION_INVALID */
 export function parseNodeName(text: string): string {
   const name = text.toLowerCase();
-  if (isHostLabel(name)) return name;
+  if (isNodeHostName(name)) return name;
   throw new FabricError(
     "DAEMON_OPTION_INVALID",
-    `name this node ${JSON.stringify(name)}: expected letters, digits and hyphens, at most 63; set a valid name with --node`,
+    `name this node ${JSON.stringify(name)}: expected letters, digits, hyphens and dots, at most 63; set a valid name with --node`,
   );
 }
 

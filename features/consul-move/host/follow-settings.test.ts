@@ -68,6 +68,7 @@ test.each<[Partial<ConsulSettings>, object]>([
     { ttls: { node: "1m0s", services: { "*": "5s", web: "0s" } } },
     { "dns-node-ttl": "1m0s", "dns-service-ttl": ["*=5s", "web=0s"] },
   ],
+  [{ node: "Web1.example.org" }, { node: "web1.example.org" }],
   [{ domains: ["sd.example.org", "consul"] }, { "dns-domain": ["sd.example.org"] }],
   [
     { ...https, tls: files },
@@ -103,7 +104,7 @@ test("the operator's own settings stay", () => {
 });
 
 test.each<[name: string, Partial<ConsulSettings>, given?: Record<string, string>]>([
-  ["node_name", { node: "web1.example.org" }],
+  ["node_name", { node: "web_1" }],
   ["datacenter", {}, { datacenter: "west" }],
   ["acl", {}, { acl: "allow" }],
   ["acl-token-file", {}, { "acl-token-file": "/etc/heddle/dns.token" }],

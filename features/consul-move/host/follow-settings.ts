@@ -4,7 +4,7 @@
  *
  * Always holds: no client may do more through Heddle than through Consul. A setting that would allow that is refused by name.
  */
-import { isHostLabel, isLoopback } from "../../../base/addr/index.ts";
+import { isLoopback, isNodeHostName } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from "../../../daemon/index.ts";
 import { containerDns } from "../../../host/index.ts";
@@ -33,9 +33,9 @@ export function followSettings(consul: ConsulSettings, host: HostFacts, given: G
   const [refusal] = consul.refusals;
   if (refusal) throw refused(refusal);
   const node = consul.node.toLowerCase();
-  if (!isHostLabel(node))
+  if (!isNodeHostName(node))
     throw refused(
-      `node_name ${JSON.stringify(consul.node)} is not one DNS label; rename the node in Consul, which keeps its node ID`,
+      `node_name ${JSON.stringify(consul.node)} is no host name of at most 63 characters; rename the node in Consul, which keeps its node ID`,
     );
   const identity = { datacenter: consul.datacenter, node, advertise: consul.address, acl: consul.acl };
   for (const [key, value] of Object.entries(identity))

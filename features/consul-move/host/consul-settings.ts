@@ -32,6 +32,8 @@ const selfShape = z.object({
     ACLDefaultPolicy: text,
     ACLResolverSettings: z.object({ ACLDefaultPolicy: z.string() }).optional(),
     ACLEnableKeyListPolicy: z.boolean(),
+    // A token always reads "hidden", so it shows only that the release has the setting.
+    ACLTokens: z.object({ EnablePersistence: flag, ACLDNSToken: z.string().optional() }).optional(),
     AllowWriteHTTPFrom: z.array(z.unknown()),
     HTTPBlockEndpoints: z.array(z.string()),
     HTTPResponseHeaders: z.record(z.string(), z.string()).default({}),
@@ -70,6 +72,8 @@ export const settingsShape = z.object({
   /** Each listener is `HOST:PORT`. */
   listeners: z.object({ http: texts, https: texts, dns: texts, grpc: texts }),
   acl: z.enum(["off", "allow", "deny"]),
+  /** Where a token for DNS can be. Absent without ACLs, and before Consul 1.17. */
+  dnsTokenIn: z.enum(["configuration", "data"]).optional(),
   domains: texts,
   recursors: texts,
   /** Go durations. Release 0.10.0 has saved none. */
@@ -104,6 +108,10 @@ export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
       grpc: addressesOf([...config.GRPCAddrs, ...config.GRPCTLSAddrs]),
     },
     acl: config.ACLsEnabled ? (policy === "allow" ? "allow" : "deny") : "off",
+    ...(config.ACLsEnabled &&
+      config.ACLTokens?.ACLDNSToken !== undefined && {
+        dnsTokenIn: config.ACLTokens.EnablePersistence ? "data" : "configuration",
+      }),
     domains: [config.DNSDomain, config.DNSAltDomain].flatMap(
       (domain) => domain.toLowerCase().replace(/\.$/, "") || [],
     ),

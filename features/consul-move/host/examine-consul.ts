@@ -8,6 +8,7 @@ import { readValue } from "../../../base/files/index.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type ConsulSettings, readSettings } from "./consul-settings.ts";
 import { readDefaultToken } from "./default-token.ts";
+import { readDnsToken } from "./dns-token.ts";
 import type { HostFacts } from "./follow-settings.ts";
 import { type ConsulAccess, LocalConsul } from "./local-consul.ts";
 import { MoveFiles } from "./move-files.ts";
@@ -42,10 +43,13 @@ export async function examineConsul(dataDir: string, address: string | undefined
   const files = new MoveFiles(dataDir);
   assertNotAbandoned(files);
   const saved = files.settings();
-  const { defaultToken: tokenPath } = files.paths;
+  const { defaultToken: tokenPath, dnsToken: dnsTokenPath } = files.paths;
   const kept = (settings: ConsulSettings, save: () => void) => ({
     settings,
-    facts: factsOf(settings, tokenPath),
+    facts: {
+      ...factsOf(settings, tokenPath),
+      dnsTokenFile: existsSync(dnsTokenPath) ? dnsTokenPath : undefined,
+    },
     save,
   });
   const access = accessOf(address, files.access());
@@ -55,14 +59,21 @@ export async function examineConsul(dataDir: string, address: string | undefined
   try {
     const settings = await readSettings(consul);
     const token = settings.acl === "off" ? undefined : await readDefaultToken(consul);
+    const facts = factsOf(settings, tokenPath);
+    const { dnsTokenIn } = settings;
+    const dnsToken =
+      dnsTokenIn &&
+      orUndefined(() => readDnsToken(facts.configDir, dnsTokenIn === "data" ? settings.dataDir : undefined));
     return {
       settings,
-      facts: factsOf(settings, tokenPath),
+      facts: { ...facts, dnsTokenFile: dnsToken && dnsTokenPath },
       readsAcls:
         token !== undefined && (await consul.request("GET", "/v1/acl/policies?stale")).status === 200,
       save() {
         saveAccess();
         if (token) files.write("defaultToken", token);
+        // The configuration may still name that file after Consul has returned to its default token.
+        if (token && (dnsToken || existsSync(dnsTokenPath))) files.write("dnsToken", dnsToken ?? token);
         files.write("settings", settings);
       },
     };

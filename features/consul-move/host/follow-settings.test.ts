@@ -97,6 +97,14 @@ test("programs run as Consul's user, and are refused if that user is unknown", (
   );
 });
 
+test("Consul's token for DNS is followed, unless the operator has named a file", () => {
+  const facts = { dnsTokenFile: "/data/dns.token" };
+  expect(follow({}, {}, facts)).toMatchObject({ "acl-dns-token-file": "/data/dns.token" });
+  expect(follow({}, { "acl-dns-token-file": "/etc/dns.token" }, facts)).not.toHaveProperty(
+    "acl-dns-token-file",
+  );
+});
+
 test("the operator's own settings stay", () => {
   const twoAddresses = { listeners: { ...listeners, dns: ["127.0.0.1:8600", "172.17.0.1:8600"] } };
   const followed = follow(twoAddresses, { "services-dir": "/srv", dns: "0.0.0.0:8600", node: "web1" });

@@ -23,6 +23,8 @@ export interface HostFacts {
   readonly keyFile: string | undefined;
   /** The file in which the agent keeps the default token of Consul's agent. */
   readonly defaultTokenFile: string;
+  /** The same for its token for DNS, if it has one. */
+  readonly dnsTokenFile?: string | undefined;
 }
 
 /** Returns the value that the operator has given a key, with spaces between the values of a list. */
@@ -55,6 +57,7 @@ export function followSettings(consul: ConsulSettings, host: HostFacts, given: G
     upstream: consul.recursors.length > 0 ? consul.recursors : undefined,
     "services-dir": host.configDir,
     "acl-token-file": consul.acl === "off" ? undefined : host.defaultTokenFile,
+    "acl-dns-token-file": host.dnsTokenFile,
   };
   if (consul.acl !== "off" && (given("acl-token-file") ?? host.defaultTokenFile) !== host.defaultTokenFile)
     throw refused(

@@ -19,6 +19,8 @@ export function movePaths(dataDir: string) {
     redirect: join(folder, "redirect.nft"),
     /** The default token of the Consul agent, which becomes that of Heddle's agent. */
     defaultToken: join(folder, "default.token"),
+    /** Exists if the Consul agent has a token for DNS alone. */
+    dnsToken: join(folder, "dns.token"),
     finished: join(folder, "finished"),
   };
 }

@@ -108,7 +108,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly nodeMeta?: readonly string[];
   readonly advertise?: string;
   readonly zone: string;
-  readonly plainHttp?: string;
+  readonly plainHttp?: readonly string[];
   readonly plainHttpAgentToken?: boolean;
   readonly dns: readonly [string, ...string[]];
   readonly upstream?: readonly string[];

@@ -296,7 +296,7 @@ function furtherPlaces({
 }: Pick<AgentFlags, "https" | "plainHttp">): Record<string, string> {
   return {
     ...(https !== undefined && { HTTPS: `https://${https}` }),
-    ...(plainHttp !== undefined && { "plain HTTP": `http://${plainHttp}` }),
+    ...(plainHttp !== undefined && { "plain HTTP": plainHttp.map((each) => `http://${each}`).join(", ") }),
   };
 }
 
@@ -366,7 +366,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...(flags.httpHost && { httpHosts: flags.httpHost }),
     ...dnsDomainsOption(flags),
     ...(flags.consulNamespace && { consulNamespace: flags.consulNamespace }),
-    ...(flags.plainHttp !== undefined && { plainHttp: parseHostPort("--plain-http", flags.plainHttp) }),
+    ...(flags.plainHttp && { plainHttp: flags.plainHttp.map((text) => parseHostPort("--plain-http", text)) }),
     ...(flags.plainHttpAgentToken && { sharesToken: true }),
     ...(flags.isBesideConsul && { isBesideConsul: true }),
     dns: parseHostPort("--dns", flags.dns[0]),

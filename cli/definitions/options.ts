@@ -153,8 +153,8 @@ export function agentOptions(command: Command): Command {
     )
     .option("--http <host:port>", "listen address for the HTTP API", "127.0.0.1:8500")
     .option(
-      "--plain-http <host:port>",
-      "also serve the API without TLS on this address, for example 0.0.0.0:8500; needs ACLs that deny, and sends tokens in the clear",
+      "--plain-http <host:port...>",
+      "also serve the API without TLS on these addresses, for example 0.0.0.0:8500; needs ACLs that deny, and sends tokens in the clear",
     )
     .option(
       "--plain-http-agent-token",

@@ -46,7 +46,7 @@ export function portsOf(settings: Settings): readonly Resource[] {
   const port = (protocols: string, address: HostPort | undefined, purpose: string): Resource[] =>
     address ? [{ kind: "port", value: `${protocols} ${printHostPort(address)}`, purpose }] : [];
   // Not among the listeners that must be free, because its address may appear only when Heddle runs.
-  const [plainHttp] = listenersAt(settings, "plain-http");
+  const plainHttp = listenersAt(settings, "plain-http");
   const publicAddress = settings.value("public-address");
   const wireguardPort = publicAddress && (settings.value("wireguard-port") ?? publicPortOf(publicAddress));
   const wireguard: Resource = {
@@ -65,7 +65,9 @@ export function portsOf(settings: Settings): readonly Resource[] {
     { kind: "port", value: "UDP 7272", purpose: "probes for direct paths between nodes; optional" },
     ...port("TCP", https, "HTTPS API"),
     ...port("TCP", http, "HTTP API and web page"),
-    ...port("TCP", plainHttp, "HTTP API without TLS, for containers and other machines"),
+    ...plainHttp.flatMap((each) =>
+      port("TCP", each, "HTTP API without TLS, for containers and other machines"),
+    ),
     ...[dns, ...listenersAt(settings, "dns").slice(1)].flatMap((each) =>
       port("UDP, TCP", each, "DNS for this host"),
     ),

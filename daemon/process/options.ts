@@ -146,8 +146,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly nodeMeta: Readonly<Record<string, string>>;
   readonly advertise?: string;
   readonly zone: string;
-  /** A further address for the API in plain text, which serves clients only while the ACLs deny by default. */
-  readonly plainHttp?: HostPort;
+  /** Further addresses for the API in plain text, which serve clients only while the ACLs deny by default. */
+  readonly plainHttp?: readonly HostPort[];
   /** Requests without a token have `aclToken` also if they come from beyond loopback. */
   readonly sharesToken?: boolean;
   /** The site moves from Consul, which still has its ports. The listeners above have spare ones. */

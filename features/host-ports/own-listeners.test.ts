@@ -7,7 +7,7 @@ const at = (ip: string, port: number) => ({ ip: parseIp(ip), port });
 const facts = {
   options: {
     http: at("127.0.0.1", 8500),
-    plainHttp: at("169.254.1.1", 8510),
+    plainHttp: [at("169.254.1.1", 8510)],
     https: { listen: at("::", 8501) },
     dns: at("127.0.0.1", 8600),
     dnsTls: {},

@@ -64,7 +64,7 @@ export function ownListeners(
 
 /** Pure. */
 export function configuredListeners({ options, self, servers, bgpPeers }: MachineFacts): OwnListener[] {
-  const { http, plainHttp, https, dns, furtherDns = [], dnsTls, zone } = options;
+  const { http, plainHttp = [], https, dns, furtherDns = [], dnsTls, zone } = options;
   const at = (purpose: string, { ip, port }: Pick<Listener, "ip" | "port">, hasUdp = false) =>
     (ip === anyIpv6 ? [ip, anyIpv4] : [ip]).flatMap((each) =>
       (hasUdp ? (["tcp", "udp"] as const) : (["tcp"] as const)).map(
@@ -80,8 +80,7 @@ export function configuredListeners({ options, self, servers, bgpPeers }: Machin
   const peers = bgpPeers.filter((peer) => isBgpPeerOf(peer, { name: self.name, zone }));
   const hasBfd = peers.some(({ bfd }) => bfd);
   return [
-    ...at("Heddle's HTTP API", http),
-    ...(plainHttp ? at("Heddle's HTTP API", plainHttp) : []),
+    ...[http, ...plainHttp].flatMap((each) => at("Heddle's HTTP API", each)),
     ...(https ? at("Heddle's HTTPS API", https.listen) : []),
     ...[dns, ...furtherDns, { ip: gateway4, port: dnsPort }].flatMap((each) =>
       at("Heddle's DNS", each, true),

@@ -19,7 +19,12 @@ let container: Container;
 beforeAll(async () => {
   cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 1 },
-    agent: ({ name }) => ["--plain-http", `${name === "h1" ? gateway : "[::]"}:8500`, "--https", "[::]:8501"],
+    agent: ({ name }) => [
+      "--plain-http",
+      ...(name === "h1" ? [gateway, "127.0.0.2"] : ["[::]"]).map((address) => `${address}:8500`),
+      "--https",
+      "[::]:8501",
+    ],
   });
   [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   ({ container } = await cluster.attach(h1));
@@ -53,6 +58,7 @@ test("without ACLs, only clients on loopback are served, and the status says so"
   await expect.poll(() => ask(container, gateway), patiently).toMatch(/needs ACLs that deny.* 403$/);
   expect(await ask(h1, h2.address)).toMatch(/needs ACLs that deny.* 403$/);
   for (const host of [h1, h2]) expect(await ask(host, "127.0.0.1")).toBe("blue 200");
+  expect(await ask(h1, "127.0.0.2")).toBe("blue 200");
   expect(rowOf(h2)?.problems).toMatchObject([{ fix: expect.stringContaining("acl: deny") }]);
 });
 

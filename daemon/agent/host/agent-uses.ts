@@ -26,7 +26,7 @@ const bgpListener: ListenAddress = { ip: parseIp("0.0.0.0"), port: bgpPort, prot
 
 export function agentUses(facts: AgentFacts): HostUses {
   const { options, node, underlay, view, sharedRanges, grpc } = facts;
-  const { servers, http, plainHttp, dns, furtherDns = [], vxlanPort, dataDir, runDir, zone } = options;
+  const { servers, http, plainHttp = [], dns, furtherDns = [], vxlanPort, dataDir, runDir, zone } = options;
   const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
     fabric && name !== node ? fabric : [],
   );
@@ -52,7 +52,7 @@ export function agentUses(facts: AgentFacts): HostUses {
     ...(grpc?.ip === "::" && { isControlDualStack: true }),
     listens: [
       { ...http, protocols: ["tcp"], option: "--http" },
-      ...(plainHttp ? [{ ...plainHttp, protocols: ["tcp"] as const, option: "--plain-http" }] : []),
+      ...plainHttp.map((each) => ({ ...each, protocols: ["tcp"] as const, option: "--plain-http" })),
       ...[dns, ...furtherDns].map((each) => ({
         ...each,
         protocols: ["tcp", "udp"] as const,

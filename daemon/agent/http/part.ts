@@ -150,7 +150,7 @@ export const httpPart = agentPart({
       const further =
         plainHttp &&
         new (await import("./plain-http.ts")).PlainHttp(
-          addressFor(plainHttp),
+          plainHttp.map(addressFor),
           rights.ofRequest,
           clock,
           server?.api,

@@ -27,28 +27,28 @@ const retryMs = 2000;
 const statusWaitMs = 1000;
 
 export class PlainHttp implements FurtherListener {
-  readonly address: HostPort;
+  readonly addresses: readonly HostPort[];
   readonly #rightsOf: RightsSource;
   readonly #clock: Clock;
   readonly #sharesToken: boolean;
-  #failure: unknown;
+  readonly #failures = new Map<HostPort, unknown>();
 
   /** @param server the server of this process, whose policy is known already. @throws DAEMON_INSECURE */
   constructor(
-    address: HostPort,
+    addresses: readonly HostPort[],
     rightsOf: RightsSource,
     clock: Clock,
     server?: { readonly acl?: { readonly defaultPolicy: string } },
     sharesToken = false,
   ) {
     this.#sharesToken = sharesToken;
-    this.address = address;
+    this.addresses = addresses;
     this.#rightsOf = rightsOf;
     this.#clock = clock;
     if (server && server.acl?.defaultPolicy !== "deny")
       throw new FabricError(
         "DAEMON_INSECURE",
-        `listen on --plain-http ${printHostPort(address)}: without ACLs that deny, every client has full access`,
+        `listen on --plain-http ${addresses.map(printHostPort).join(" ")}: without ACLs that deny, every client has full access`,
         { fix: "add --acl deny, or remove that option" },
       );
   }
@@ -70,7 +70,7 @@ export class PlainHttp implements FurtherListener {
   }
 
   /** The address may appear later, as those of `docker0` and of the containers' gateway do, and the node must not wait for it. */
-  async keepOpening(open: () => Promise<Listener>): Promise<Listener> {
+  async keepOpening(address: HostPort, open: () => Promise<Listener>): Promise<Listener> {
     let listener: Listener | undefined;
     const runner = new Runner({
       action: "listen for plain HTTP",
@@ -79,10 +79,10 @@ export class PlainHttp implements FurtherListener {
       hasOwnStatus: true,
       pass: async () => {
         listener = await open();
-        this.#failure = undefined;
+        this.#failures.delete(address);
       },
       onFailure: (error) => {
-        this.#failure = error;
+        this.#failures.set(address, error);
       },
     });
     runner.request();
@@ -101,11 +101,11 @@ export class PlainHttp implements FurtherListener {
     const code = "configuration-ignored";
     if ((await waitInBackground(this.#clock, statusWaitMs, asking)) === false)
       problems.push({ code, facts: { kind: "plainHttpRefused" } });
-    if (this.#failure !== undefined) {
-      const error = messageOf(this.#failure instanceof Error ? this.#failure.cause : this.#failure);
+    for (const failure of this.#failures.values()) {
+      const error = messageOf(failure instanceof Error ? failure.cause : failure);
       problems.push({ code, facts: { kind: "plainHttpClosed", error } });
     }
-    return statusRow("plain http", problems, { lead: printHostPort(this.address) });
+    return statusRow("plain http", problems, { lead: this.addresses.map(printHostPort).join(", ") });
   }
 
   /** Asks for the anonymous token, because an unknown token and a tenant's are denied under every policy. */

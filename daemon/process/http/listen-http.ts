@@ -88,13 +88,13 @@ export interface ListenAs {
   readonly further?: FurtherListener | undefined;
 }
 
-/** A second address for plain HTTP, which has its own rules for clients beyond loopback. */
+/** Further addresses for plain HTTP, which have their own rules for clients beyond loopback. */
 export interface FurtherListener {
-  readonly address: HostPort;
+  readonly addresses: readonly HostPort[];
   /** Returns the handler that gives each request to one of these two, or refuses it. */
   guard(local: ApiHandler, remote: ApiHandler): ApiHandler;
   /** Calls `open` until it succeeds, and resolves after the first attempt. */
-  keepOpening(open: () => Promise<Listener>): Promise<Listener>;
+  keepOpening(address: HostPort, open: () => Promise<Listener>): Promise<Listener>;
 }
 
 /**
@@ -136,10 +136,9 @@ export async function listenHttp(
     hasAgent ? ports.take(address, open) : ports.borrow(address, open);
   const openPlain = (address: HostPort, mayBeKept: boolean) =>
     HttpServer.listen({
-      handle:
-        address === further?.address
-          ? further.guard(handlerAt(http), handlerAt(address))
-          : handlerAt(address),
+      handle: further?.addresses.includes(address)
+        ? further.guard(handlerAt(http), handlerAt(address))
+        : handlerAt(address),
       times,
       onLimited,
       limits,
@@ -147,11 +146,11 @@ export async function listenHttp(
       mayBeKept,
     });
   // Linux does not let 0.0.0.0:8500 listen beside 127.0.0.1:8500.
-  const main = further && covers(further.address, http) ? further.address : http;
+  const main = further?.addresses.find((address) => covers(address, http)) ?? http;
   await listen(main, () => openPlain(main, keepsMain));
-  if (further && main === http) {
-    const listener = await further.keepOpening(() => openPlain(further.address, false));
-    teardown.add("plain HTTP", () => listener.close());
+  for (const address of further?.addresses.filter((each) => each !== main) ?? []) {
+    const listener = await further?.keepOpening(address, () => openPlain(address, false));
+    teardown.add("plain HTTP", () => listener?.close());
   }
   if (!https || !certificate) return;
   await listen(https.listen, () =>

@@ -40,7 +40,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
   const { http, https, dns } = settings.listeners;
   const listeners = [
     options.http,
-    options.plainHttp,
+    ...(options.plainHttp ?? []),
     options.https?.listen,
     options.dns,
     ...(options.furtherDns ?? []),

@@ -69,6 +69,10 @@ test.each<[Partial<ConsulSettings>, object]>([
     { "dns-node-ttl": "1m0s", "dns-service-ttl": ["*=5s", "web=0s"] },
   ],
   [{ node: "Web1.example.org" }, { node: "web1.example.org" }],
+  [
+    { listeners: { ...listeners, http: ["10.0.0.1:8500", "172.17.0.1:8500"] } },
+    { http: "127.0.0.1:8500", "plain-http": ["10.0.0.1:8500", "172.17.0.1:8500"] },
+  ],
   [{ domains: ["sd.example.org", "consul"] }, { "dns-domain": ["sd.example.org"] }],
   [
     { ...https, tls: files },
@@ -118,7 +122,7 @@ test.each<[name: string, Partial<ConsulSettings>, given?: Record<string, string>
   ["acl-token-file", {}, { "acl-token-file": "/etc/heddle/dns.token" }],
   ["enable-scripts", { scripts: "files" }, { "enable-scripts": "true" }],
   ["client_addr", { acl: "allow", listeners: { ...listeners, http: ["0.0.0.0:8500"] } }],
-  ["addresses.http", { listeners: { ...listeners, http: ["10.0.0.1:8500", "172.17.0.1:8500"] } }],
+  ["addresses.https", { listeners: { ...listeners, https: ["10.0.0.1:8501", "172.17.0.1:8501"] } }],
   ["ports.dns", { listeners: { ...listeners, dns: ["0.0.0.0:53"] } }],
   ["http", {}, { http: "127.0.0.1:8510" }],
   ["8502", { listeners: { ...listeners, grpc: ["127.0.0.1:8502"] } }, { grpc: "0.0.0.0:8502" }],

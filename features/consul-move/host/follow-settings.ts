@@ -104,7 +104,7 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
       throw refused(`${setting} has a port above 55535; choose a lower one`);
     const chosen = given(key);
     // A wildcard is no fix, because it would open the port to more machines.
-    if (chosen === undefined && addresses.length > 1 && key !== "dns")
+    if (chosen === undefined && addresses.length > 1 && key === "https")
       throw refused(`${setting} has several addresses, and Heddle's ${key} has one; give Consul one of them`);
     const own = chosen?.split(" ").map((text) => parseHostPort(key, text)) ?? addresses;
     const missed = addresses.find((address) => !own.some((listener) => covers(listener, address)));

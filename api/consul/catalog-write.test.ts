@@ -159,3 +159,16 @@ describe("a host name as the address of a node", () => {
     expect([status, text]).toEqual([400, expect.stringContaining("neither an IP address nor a host name")]);
   });
 });
+
+test("a request about the entries of a peer is refused, and leaves those of this datacenter alone", async () => {
+  const api = await startApi();
+  await put(api, "register", google);
+  const refused = [400, expect.stringContaining("PeerName")];
+  expect(await put(api, "deregister", { Node: "ext", PeerName: "west" })).toEqual(refused);
+  expect(await put(api, "register", { Node: "ext", Address: "192.0.2.9", PeerName: "west" })).toEqual(
+    refused,
+  );
+  expect(api.registry.node("ext")?.address).toBe(google.Address);
+  for (const list of ["exported-services", "imported-services"])
+    expect((await api.client.exchange("GET", `/v1/${list}`)).status).toBe(501);
+});

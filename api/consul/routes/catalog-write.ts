@@ -26,6 +26,8 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
     assertDatacenter(query, registry.datacenter);
     const body = BodyFields.parse(request.body);
     assertDatacenterNamed(body.text("datacenter") ?? "", registry.datacenter);
+    // The entry of this datacenter with the same name must not change instead.
+    if (body.text("peername")) throw badRequest("Cannot change the entries of a peer; omit PeerName");
     const node = body.name("node");
     if (node === "") throw badRequest("Must provide node");
     return { body, node };

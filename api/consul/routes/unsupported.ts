@@ -23,6 +23,8 @@ const paths: Readonly<Record<string, string>> = {
     "changes to Raft: the store provides consensus, and a stopped server is removed automatically",
   "/v1/operator/*": "this operator route",
   "/v1/internal/*": "the internal routes of Consul's web interface",
+  "/v1/exported-services": "cluster peering: use `heddle link`",
+  "/v1/imported-services": "cluster peering: use `heddle link`",
   "/v1/peerings": "cluster peering: use `heddle link`",
   "/v1/peering/*": "cluster peering: use `heddle link`",
 };

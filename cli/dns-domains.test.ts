@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { assertForwardable, dnsDomainsOption } from "./dns-domains.ts";
+import { dnsDomainsOption, idleZones } from "./dns-domains.ts";
 
 test("dnsDomainsOption() takes Consul's domain and alt_domain as they are written there", () => {
   const dnsDomain = ["Corp.Example.", "consul", "sd.home.arpa"];
@@ -11,8 +11,8 @@ test.each(["", ".", "a..b", "a b", "*.example", "service.consul", "dc1.heddle", 
   (domain) => expect(() => dnsDomainsOption({ dnsDomain: [domain] })).toThrow("read --dns-domain"),
 );
 
-test("assertForwardable() refuses a zone in a domain of Heddle, but not one above or beside it", () => {
-  const check = (zone: string) => () => assertForwardable([{ zone }], ["consul", "SkyDNS.local."]);
-  for (const zone of ["consul", "dc2.consul", "skydns.local"]) expect(check(zone)).toThrow("read --forward");
-  for (const zone of ["", "local", "oldconsul"]) expect(check(zone)).not.toThrow();
+test("idleZones() finds a zone in a domain of Heddle, but not one above or beside it", () => {
+  const check = (zone: string) => idleZones([{ zone }], ["consul", "SkyDNS.local."]);
+  for (const zone of ["consul", "dc2.consul", "skydns.local"]) expect(check(zone)).toHaveLength(1);
+  for (const zone of ["", "local", "oldconsul"]) expect(check(zone)).toEqual([]);
 });

@@ -1,7 +1,7 @@
-/** Parses `--dns-domain`, and keeps the zones of `--forward` out of the domains that Heddle answers itself. */
+/** Parses `--dns-domain`, and finds the zones of `--forward` in the domains that Heddle answers itself. */
 
 import { fabricDomains, isHostLabel, isInDomain } from "../base/addr/index.ts";
-import { FabricError } from "../base/errors/index.ts";
+import { FabricError, type Fault } from "../base/errors/index.ts";
 
 /** Each domain adds names to every HTTPS certificate. */
 const domainsMax = 8;
@@ -18,16 +18,13 @@ export function dnsDomainsOption({ dnsDomain }: { readonly dnsDomain?: readonly 
   return { dnsDomains: dnsDomain.map(parseDomain) };
 }
 
-/** @param own all domains of Heddle @throws CLI_USAGE */
-export function assertForwardable(zones: readonly { readonly zone: string }[], own: readonly string[]): void {
-  for (const { zone } of zones) {
+/** Such a zone is harmless, so it does not keep an agent from starting. @param own all domains of Heddle */
+export function idleZones(zones: readonly { readonly zone: string }[], own: readonly string[]): Fault[] {
+  return zones.flatMap(({ zone }) => {
     const domain = own.find((each) => isInDomain(zone, each.toLowerCase().replace(/\.$/, "")));
-    if (domain === undefined) continue;
-    throw new FabricError(
-      "CLI_USAGE",
-      `read --forward ${zone}: Heddle answers all names in ${domain} itself, and forwards none; remove that zone`,
-    );
-  }
+    const summary = `forward ${zone} has no effect, because Heddle answers all names in ${domain} itself`;
+    return domain === undefined ? [] : { summary, fix: "remove that zone, and restart Heddle" };
+  });
 }
 
 function parseDomain(text: string): string {

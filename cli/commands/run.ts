@@ -23,7 +23,7 @@ import { startAgent, startServer, startUp } from "../../features/index.ts";
 import { withDiskThreads } from "../../store/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
-import { assertForwardable, dnsDomainsOption } from "../dns-domains.ts";
+import { dnsDomainsOption, idleZones } from "../dns-domains.ts";
 import { dnsTtls } from "../dns-ttls.ts";
 import { invocation } from "../invocation.ts";
 import { clustersOption, nodeClusterOption } from "../kubernetes-options.ts";
@@ -101,7 +101,7 @@ export async function up(
       ...(now.grpc !== undefined && grpcOptions({ ...now, grpc: now.grpc })),
     }),
     start: (options) => withDiskThreads(2, () => startUp(options)),
-    problems: ignored === undefined ? [] : [ignored],
+    problems: [...(ignored === undefined ? [] : [ignored]), ...idleSettings(flags)],
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,
@@ -232,6 +232,7 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
       learnsServers: now.learnServers ?? true,
     }),
     start: (options) => withDiskThreads(1, () => startAgent(options)),
+    problems: idleSettings(flags),
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,
@@ -300,6 +301,15 @@ function furtherPlaces({
   };
 }
 
+function forwardZonesOf({ forward = [] }: AgentFlags) {
+  return forward.map(parseForwardZone);
+}
+
+function idleSettings(flags: AgentFlags): readonly Fault[] {
+  const own = [...fabricDomains(dnsDomainsOption(flags).dnsDomains), ...Object.values(namingSchemes(flags))];
+  return idleZones(forwardZonesOf(flags), own);
+}
+
 /** Returns the domain of the Mesos-DNS HTTP interface, if that is enabled. */
 function mesosOption(flags: NamingFlags): {
   readonly mesosDomain?: string;
@@ -328,9 +338,6 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new FabricError("CLI_USAGE", "read --dns-tls-cert and --dns-tls-key: give both or none");
   }
-  const forwardZones = (flags.forward ?? []).map(parseForwardZone);
-  const schemeDomains = Object.values(namingSchemes(flags));
-  assertForwardable(forwardZones, [...fabricDomains(dnsDomainsOption(flags).dnsDomains), ...schemeDomains]);
   return {
     runDir,
     dataDir,
@@ -349,7 +356,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     ...joinTokenOption(flags),
     ...(advertise !== undefined && { advertise }),
     ...(flags.upstream && { upstream: flags.upstream.map(parseNameServer) }),
-    forwardZones,
+    forwardZones: forwardZonesOf(flags),
     ...(certFile !== undefined &&
       keyFile !== undefined && {
         dnsTls: { certFile, keyFile, port: wholeNumber("--dns-tls-port", flags.dnsTlsPort, 1, 65_535) },

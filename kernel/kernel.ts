@@ -22,6 +22,14 @@ export interface RouteQuery {
   readonly linkIndex?: number;
 }
 
+/** The packet for which a route is looked up. Without `linkIndex`, the host itself sends it. */
+export interface RoutedPacket {
+  readonly source?: Ip;
+  /** The link on which it arrives; needs `source`. */
+  readonly linkIndex?: number;
+  readonly mark?: number;
+}
+
 /** The path that Linux chooses for a destination (`ip route get`). */
 export interface RoutePath {
   readonly linkIndex: number;
@@ -123,6 +131,8 @@ export interface SynSegment extends Pick<OutgoingPacket, "source" | "sourcePort"
   readonly bytes: number;
   /** The number that a reset will acknowledge. */
   readonly ack: number;
+  /** Sends that reset instead. */
+  readonly isReset?: boolean;
 }
 
 export interface ReceivedReset {
@@ -212,7 +222,7 @@ export interface Kernel {
   neighbours(linkIndex?: number): Promise<readonly Neighbour[]>;
   fdb(linkIndex: number): Promise<readonly FdbEntry[]>;
   /** @throws KERNEL_REFUSED when there is no route (ENETUNREACH and similar) */
-  routeTo(destination: Ip): Promise<RoutePath>;
+  routeTo(destination: Ip, packet?: RoutedPacket): Promise<RoutePath>;
 
   /**
    * Applies the operations in order and continues after a failure. Returns one element per operation:
@@ -259,6 +269,10 @@ export interface Kernel {
    * carries no packets. @throws KERNEL_REFUSED
    */
   makeFlowsLiberal?(isChosen: (flow: Flow) => boolean): Promise<number>;
+  /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED */
+  forEachFlow?(visit: (flow: Flow) => void): Promise<void>;
+  /** Sets bits in the marks of the chosen flows, and returns their number. Absent in a kernel that carries no packets. @throws KERNEL_REFUSED */
+  markFlows?(isChosen: (flow: Flow) => boolean, bits: number): Promise<number>;
   /**
    * Returns up to `max` tracked flows, chosen at random; a flow of another conntrack zone is undefined. Absent in a kernel
    * that carries no packets. @throws KERNEL_REFUSED

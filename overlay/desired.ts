@@ -216,6 +216,8 @@ export interface NodeDesired {
   readonly siteRanges?: readonly Cidr[];
   /** The ranges of the routes whose gateway this node is. They count as `siteRanges`. */
   readonly exitRanges?: readonly Cidr[];
+  /** The ranges of all routes in which this node takes part, each with the pools that it admits. */
+  readonly routedRanges?: readonly { readonly range: Cidr; readonly pools: readonly Cidr[] }[];
   readonly routedOpenings?: readonly RoutedOpening[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

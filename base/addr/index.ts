@@ -60,4 +60,5 @@ export { outermostCidrs } from "./outermost.ts";
 export { PoolIndex } from "./pool-index.ts";
 export { isPublicIp, privateRanges, sharesSite } from "./public-ip.ts";
 export { rangeWithout } from "./range-without.ts";
+export { rangeSamples, samplesOf } from "./samples.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

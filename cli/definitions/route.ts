@@ -44,7 +44,7 @@ export function defineRoute(program: Command): void {
 function withSettings(command: Command): Command {
   return remote(command)
     .argument("<range>", rangeHelp)
-    .option("--via <node...>", "gateway nodes, by preference")
+    .option("--via <node...>", "gateway nodes, in the order in which they are tried")
     .option("--network <name...>", "networks whose containers reach the range")
     .option("--nodes", "admit the hosts of the operator's nodes too, for example for NFS mounts");
 }

@@ -1,22 +1,24 @@
 /**
- * Keeps the routes of plan.ts in the containers that have an interface of another program. With CNI and netavark, these are the
+ * Keeps the routes of plan.ts in the containers that have several interfaces. With CNI and netavark, these are the
  * containers that had a default route at their attachment. Docker's containers are reported by the registrar.
  *
  * Cost: a namespace is read only after a change of its container's interfaces, or of the fabric's networks.
  */
 import { isDeepStrictEqual } from "node:util";
-import { familyOf, type Ip } from "../../base/addr/index.ts";
+import { familyOf, type Ip, rangeSamples } from "../../base/addr/index.ts";
 import { Runner } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
+import type { Problem } from "../../base/problems/index.ts";
 import type { AgentContext } from "../../daemon/agent/index.ts";
-import { applyAll, type Kernel } from "../../kernel/index.ts";
-import type { NodeDesired } from "../../overlay/index.ts";
-import { type FabricRanges, type Interface, planRoutes } from "./plan.ts";
+import { applyAll, chosenRoute, type Kernel, mainTable } from "../../kernel/index.ts";
+import type { AttachedEndpoint, NodeDesired } from "../../overlay/index.ts";
+import { type FabricRanges, type Interface, type Observed, planRoutes, routedWays } from "./plan.ts";
 
 interface Followed {
   readonly ips: readonly Ip[];
   /** The ranges for which it has its routes. */
   applied?: FabricRanges;
+  problems?: readonly Problem[];
 }
 
 export class ContainerRoutes {
@@ -33,20 +35,30 @@ export class ContainerRoutes {
     this.runner = new Runner({ action, clock, pass: () => this.#pass(desired()), retryMs: 5000, onFailure });
   }
 
-  /** Resolves when the process has its routes. A container that has lost its foreign interfaces loses the routes too. */
-  async follow(pid: number, ips: readonly Ip[], hasForeignInterface: boolean): Promise<void> {
-    const netns = `/proc/${pid}/ns/net`;
-    if (!hasForeignInterface && !this.#followed.has(netns)) return;
-    this.#followed.set(netns, { ips });
+  get problems(): Problem[] {
+    return [...this.#followed.values()].flatMap(({ problems = [] }) => problems);
+  }
+
+  /** Resolves when the process has its routes. */
+  async follow(pid: number, ips: readonly Ip[]): Promise<void> {
+    this.#followed.set(`/proc/${pid}/ns/net`, { ips });
     this.runner.request();
     await this.runner.caughtUp();
   }
 
+  /** Resolves when the container of a new interface has its routes. The desired state does not have that interface yet. */
+  async prepare(endpoint: AttachedEndpoint, desired: NodeDesired): Promise<void> {
+    const { netns, hostIfname } = endpoint;
+    const others = desired.endpoints.filter((each) => each.netns === netns && each.hostIfname !== hostIfname);
+    await this.runner.caughtUp();
+    await this.#apply(netns, [...others, endpoint], desired);
+  }
+
   async #pass(desired: NodeDesired | undefined): Promise<void> {
     if (!desired) return;
-    const { networks, serviceRanges = [], endpoints } = desired;
-    if (!isDeepStrictEqual(this.#ranges, { networks, serviceRanges }))
-      this.#ranges = { networks, serviceRanges };
+    const { networks, serviceRanges = [], routedRanges = [], endpoints } = desired;
+    const ranges = { networks, serviceRanges, routedRanges };
+    if (!isDeepStrictEqual(this.#ranges, ranges)) this.#ranges = ranges;
     for (const [netns, own] of Map.groupBy(endpoints, (each) => each.netns)) {
       if (!own.some(({ routing }) => routing?.rules.length)) continue;
       const ips = own.flatMap(({ addresses }) => addresses);
@@ -59,7 +71,7 @@ export class ContainerRoutes {
       if (interfaces.length === 0 && this.#followed.get(netns) === followed) this.#followed.delete(netns);
       if (interfaces.length === 0 || followed.applied === this.#ranges) continue;
       try {
-        await this.#apply(netns, interfaces);
+        followed.problems = await this.#apply(netns, interfaces, this.#ranges);
       } catch (error) {
         // A container without a namespace has ended.
         if (!isFabricError(error) || error.code !== "KERNEL_NO_NETNS") {
@@ -72,16 +84,42 @@ export class ContainerRoutes {
     if (errors.length > 0) throw errors[0];
   }
 
-  async #apply(netns: string, interfaces: readonly Interface[]): Promise<void> {
+  async #apply(netns: string, interfaces: readonly Interface[], ranges: FabricRanges): Promise<Problem[]> {
     const container = await this.#kernel.inside(netns);
     try {
       const addresses = await container.addresses();
+      const problems: Problem[] = [];
       for (const family of new Set(interfaces.flatMap(({ gateways }) => gateways.map(familyOf)))) {
         const [routes, rules] = await Promise.all([container.routes({ family }), container.rules(family)]);
-        await applyAll(container, planRoutes(this.#ranges, interfaces, { family, addresses, routes, rules }));
+        const observed = { family, addresses, routes, rules };
+        await applyAll(container, planRoutes(ranges, interfaces, observed));
+        problems.push(...(await this.#takenRanges(container, interfaces, observed)));
       }
+      return problems;
     } finally {
       container.close();
     }
+  }
+
+  /** Asks the container's kernel, because a subnet of another interface precedes both the default route and ours. */
+  async #takenRanges(
+    container: Kernel,
+    interfaces: readonly Interface[],
+    observed: Observed,
+  ): Promise<Problem[]> {
+    const problems: Problem[] = [];
+    const prefixes = observed.routes.flatMap(({ table, to }) => (table === mainTable ? to : []));
+    const own = new Set(observed.addresses.map(({ ip }) => ip));
+    for (const { range, admitted } of routedWays(this.#ranges, interfaces, observed))
+      for (const address of rangeSamples(range, prefixes, own)) {
+        const path = await chosenRoute(container, address);
+        if (admitted.some(({ link }) => link === path?.linkIndex)) continue;
+        problems.push({
+          code: "route-range-taken",
+          facts: { kind: "container", range, address, client: admitted[0].ip },
+        });
+        break;
+      }
+    return problems;
   }
 }

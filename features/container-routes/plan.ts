@@ -1,10 +1,12 @@
 /**
  * Plans the routes that lead a container into the fabric while another program's interface has its default route. That route ends
- * on a bridge of the host, which separate networks refuse (overlay/nft/separation.ts). Pure.
+ * on a bridge of the host, which separate networks refuse (overlay/nft/separation.ts). They also lead it to the range of a route
+ * (features/routes/) that admits one of its networks, but not that of its default route. Pure.
  *
  * The routes have a table of their own, because Docker refuses to connect a container to a network whose addresses lie within
  * a route of the main table. The rules let this table replace only the default route, and only for packets that do not come
- * from an address of the default route's interface. So replies to published ports of the bridge keep their way.
+ * from an address of the default route's interface. So replies to published ports of the bridge, and open
+ * connections, keep their way.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -27,7 +29,7 @@ import {
 } from "../../kernel/index.ts";
 import type { AttachedEndpoint, FabricNetwork, NodeDesired } from "../../overlay/index.ts";
 
-export type FabricRanges = Pick<NodeDesired, "networks" | "serviceRanges">;
+export type FabricRanges = Pick<NodeDesired, "networks" | "serviceRanges" | "routedRanges">;
 export type Interface = Pick<AttachedEndpoint, "addresses" | "gateways" | "handover">;
 
 /** The entries of one family in the container's namespace. */
@@ -59,7 +61,10 @@ export function planRoutes(
     defaultLink === undefined
       ? interfaces.some(({ handover }) => handover)
       : !exits.some(({ link }) => link === defaultLink);
-  const routes = [...(isForeign ? waysOf(fabric, exits) : [])].flatMap(([to, { link, via }]) =>
+  const toRanges = admissionsOf(fabric, exits).flatMap(({ range, admitted }) =>
+    admitted.some(({ link }) => link === defaultLink) ? [] : [[range, admitted[0]] as const],
+  );
+  const routes = [...(isForeign ? waysOf(fabric, exits) : []), ...toRanges].flatMap(([to, { link, via }]) =>
     cidrFamily(to) === family ? { to, link, via } : [],
   );
   const sources = observed.addresses.filter(
@@ -72,7 +77,7 @@ export function planRoutes(
       ? []
       : [
           ...sources.map(({ ip }) => ({ ...toMain, priority: priorities.replies, from: hostCidr(ip) })),
-          { ...toMain, priority: priorities.specific, suppressPrefix: 0 },
+          { ...toMain, priority: priorities.specific, suppressPrefix: 1 },
           { family, priority: priorities.fabric, table: fabricTable, protocol },
         ];
   const current = {
@@ -87,6 +92,12 @@ export function planRoutes(
     protocol,
     ...(family === 4 && { onlink: true }),
   } as const;
+  // Docker has added these for the container's first connections.
+  const ranges = interfaces.flatMap(({ handover }) => handover?.ranges ?? []);
+  const handedOver = observed.routes.flatMap(({ to, table, linkIndex, protocol }) => {
+    const exit = table === mainTable && ranges.includes(to) && exits.find(({ link }) => link === linkIndex);
+    return exit ? ({ type: "unicast", table, to, link: exit.link, via: exit.via, protocol } as const) : [];
+  });
   return [
     ...without(current.rules, rules).map((rule) => ({ op: "rule.delete", rule }) as const),
     ...without(current.routes, routes).map(
@@ -96,21 +107,38 @@ export function planRoutes(
       (way) => ({ op: "route.put", route: { ...shared, ...way } }) as const,
     ),
     ...without(rules, current.rules).map((rule) => ({ op: "rule.put", rule }) as const),
+    ...handedOver.map((route) => ({ op: "route.delete", route }) as const),
   ];
+}
+
+/** Returns the routed ranges of the family that the container may use, each with the interfaces that may lead there. */
+export function routedWays(
+  fabric: FabricRanges,
+  interfaces: readonly Interface[],
+  observed: Pick<Observed, "family" | "addresses">,
+) {
+  return admissionsOf(fabric, exitsOf(fabric, interfaces, observed));
+}
+
+function admissionsOf({ routedRanges = [] }: FabricRanges, exits: ReturnType<typeof exitsOf>) {
+  return routedRanges.flatMap(({ range, pools }) => {
+    const [first, ...rest] = exits.filter(({ ip }) => pools.some((pool) => cidrContains(pool, ip)));
+    return first ? { range, admitted: [first, ...rest] as const } : [];
+  });
 }
 
 /** Returns the container's interfaces in the fabric, by the names of their networks. */
 function exitsOf(
   { networks }: FabricRanges,
   interfaces: readonly Interface[],
-  { family, addresses }: Observed,
+  { family, addresses }: Pick<Observed, "family" | "addresses">,
 ) {
   return interfaces
     .flatMap((each) => {
       const own = addresses.find(({ ip }) => familyOf(ip) === family && each.addresses.includes(ip));
       const via = each.gateways.find((ip) => familyOf(ip) === family);
       const network = own && networks.find(({ pools }) => pools.some((pool) => cidrContains(pool, own.ip)));
-      return own && via && network ? { network, link: own.linkIndex, via } : [];
+      return own && via && network ? { network, ip: own.ip, link: own.linkIndex, via } : [];
     })
     .toSorted((a, b) => (a.network.name < b.network.name ? -1 : 1));
 }

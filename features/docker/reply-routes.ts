@@ -21,14 +21,13 @@ interface RouteOptions {
   readonly routes: (isNeeded: boolean) => Promise<ContainerRoutes> | undefined;
 }
 
-/** Also asks for the routes into the fabric, which a container needs beside another driver's default route. */
+/** Also asks for the routes into the fabric, which a container needs beside another network's default route. */
 export async function addRoutes(
   { kernel, isInternal, routes }: RouteOptions,
-  { pid, attachments, otherAddresses = [] }: ContainerFacts,
+  { pid, attachments }: ContainerFacts,
 ): Promise<void> {
-  const isForeign = otherAddresses.length > 0;
   const all = attachments.flatMap(({ addresses }) => addresses);
-  await (await routes(isForeign))?.follow(pid, all, isForeign);
+  await (await routes(true))?.follow(pid, all);
   const ips = attachments.flatMap(({ network, addresses }) => (isInternal(network) ? [] : addresses));
   await addReplyRoutes(kernel, pid, ips);
 }

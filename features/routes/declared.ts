@@ -1,7 +1,7 @@
 /** The declarations of routes. */
 
 import type { ErrorDeclarations } from "../../base/errors/index.ts";
-import type { Counted, Flags, Listed, Named, ProblemDeclarations } from "../../base/problems/index.ts";
+import type { Counted, Flags, Listed, Maybe, Named, ProblemDeclarations } from "../../base/problems/index.ts";
 import { askOperator, byKind } from "../../base/problems/index.ts";
 import { fabricSettings } from "../../base/tenancy/index.ts";
 import { shellWord, someOf } from "../../base/text/index.ts";
@@ -51,6 +51,30 @@ export const declared = {
         fix: `run \`modprobe nfnetlink_log\`, or stop the program that uses nflog group ${group}`,
       }),
     }),
+    /** A rule, a route, a bridge or destination NAT of this host, or another network of a container, takes packets away from a route. */
+    "route-range-taken": byKind({
+      routing: ({
+        range,
+        address,
+        link,
+        lookup,
+      }: Named<"range" | "address"> & Maybe<"link"> & Listed<"lookup">) => ({
+        summary: `this host ${link ? `sends packets for ${address} to ${link}` : `discards packets for ${address}`}, so they miss the route ${range}`,
+        fix: `find the rule or route with \`ip route get ${lookup.map(shellWord).join(" ")}\` and \`ip rule\`; remove it, or give the rule a priority above 7273`,
+      }),
+      bridge: ({ range, subnet }: Named<"range" | "subnet">) => ({
+        summary: `a bridge of this host has the subnet ${subnet}, which takes addresses from the route ${range}`,
+        fix: "give that bridge or its Docker network another subnet, or replace the route with smaller ones",
+      }),
+      translation: ({ range, address, target }: Named<"range" | "address" | "target">) => ({
+        summary: `this host translates packets for ${address} to ${target}, so they miss the route ${range}`,
+        fix: `find the rule with \`nft list ruleset\` or \`iptables-save -t nat\`, and exempt the range; then run \`conntrack -D -d ${shellWord(address)}\`, or wait until those flows end`,
+      }),
+      container: ({ range, address, client }: Named<"range" | "address" | "client">) => ({
+        summary: `the container at ${client} has another way to ${address}, so it misses the route ${range}`,
+        fix: "give its other network another subnet, or remove that route in the container; then restart the container",
+      }),
+    }),
     /** A service is registered in the range of a route that lacks a working gateway. */
     "routed-service-unreachable": ({ range, names }: Named<"range"> & Listed<"names">) => ({
       summary: `the route ${range} lacks a working gateway, so some clients do not reach service ${someOf(names)}`,
@@ -76,7 +100,7 @@ export const declared = {
     ROUTE_EXISTS: { http: 409 },
     /**
      * The range, a gateway or a network cannot be part of a route.
-     * Fix: Correct the part that the message names. docs/reference/gateways.md lists the conditions.
+     * Fix: Correct the part that the message names. docs/guides/routes.md lists the conditions.
      */
     ROUTE_INVALID: { http: 400 },
     /**

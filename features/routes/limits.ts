@@ -20,8 +20,24 @@ export const routeLimits = {
   impairedAnswersMax: 1,
   /** Time for the first answer through WireGuard, after which an encrypted network prefers a spare gateway. */
   firstHandshakeMs: 10_000,
-  /** Rounds for which a preferred gateway must answer before a node returns to it. */
-  returnRounds: 120,
+  /** Rounds for which a node waits for its own gateway after all were silent. WireGuard repeats a handshake only every 5 s. */
+  recoveryRounds: 12,
+  /** Time for which a gateway counts as in use after the last probe of one of its clients. */
+  inUseSeconds: 3,
+  /** Rounds between two farewells, by which a node tells a spare gateway that it uses another. */
+  farewellRounds: 20,
+  /** Connections that a gateway follows, so that it can reset their ends. */
+  promptedFlowsMax: 16_384,
+  /** The oldest of them, whose servers it also resets after a reboot. */
+  storedFlowsMax: 2048,
+  /** Time for which a gateway waits for a way to the server of a lost connection. Linux's TCP keepalive begins then. */
+  promptWaitMs: 7_200_000,
+  /** Interval at which a node reads the flows to its ranges. A large conntrack table lengthens it. */
+  flowReadMs: 10_000,
+  /** Time for which a new container waits for its node to choose a gateway. */
+  choiceWaitMs: 5000,
+  /** Time for which a new Docker container waits for the subnets of the engine's networks. */
+  engineWaitMs: 1000,
   /** Time for which a node still guards a removed route, until the gateways have ended its flows too. */
   retiredMs: 5000,
   /** Interval at which a node reads its own routes and addresses, besides after each change of them. */

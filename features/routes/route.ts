@@ -12,7 +12,7 @@ import type { NodeRecord } from "../../registry/index.ts";
 /** A route as the operator writes it. */
 export interface RouteSpec {
   readonly range: Cidr;
-  /** The gateways, by preference. */
+  /** The gateways, in the order in which nodes try them. */
   readonly via: readonly string[];
   readonly networks: readonly string[];
   /** The hosts of the operator's nodes use it too. */

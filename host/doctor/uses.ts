@@ -65,6 +65,12 @@ export interface HostUses {
   readonly peerPort?: number;
   /** The ranges for which this node is a gateway, each with its link and the addresses of one of its clients. */
   readonly routeExits?: readonly { readonly range: Cidr; readonly link: string; readonly client: Cidr }[];
+  /** The ranges whose packets this node sends to a gateway, each with the addresses of one of its clients. */
+  readonly routeClients?: readonly {
+    readonly range: Cidr;
+    readonly client: Cidr;
+    readonly isRelayed: boolean;
+  }[];
   /** Pools whose packets arrive from other nodes without a tunnel. */
   readonly directPools?: readonly Cidr[];
   /** The fabric addresses at both ends of one such path per network and family. */

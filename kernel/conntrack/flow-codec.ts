@@ -1,14 +1,23 @@
 /** Flows and filters of conntrack in netlink, from linux/netfilter/nfnetlink_conntrack.h. */
 import { familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import { addressFamily } from "../netlink/constants.ts";
-import { Attributes, readAttributes, readPort, readU8 } from "../netlink/message-reader.ts";
+import { Attributes, readAttributes, readNetworkU32, readPort, readU8 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
 import type { Flow, FlowFilter, FlowProtocol, FlowTuple } from "./flow.ts";
 
 const nested = 0x8000;
 /** Size of `struct nfgenmsg`, which starts with the address family. */
 const headerBytes = 4;
-const cta = { original: 1, reply: 2, status: 3, protocolInfo: 4, id: 12, zone: 18, filter: 25 } as const;
+const cta = {
+  original: 1,
+  reply: 2,
+  status: 3,
+  protocolInfo: 4,
+  mark: 8,
+  id: 12,
+  zone: 18,
+  filter: 25,
+} as const;
 const ctaTuple = { ip: 1, protocol: 2 } as const;
 const ctaIp = { source4: 1, destination4: 2, source6: 3, destination6: 4 } as const;
 const ctaProtocol = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
@@ -16,8 +25,10 @@ const ctaProtocol = { number: 1, sourcePort: 2, destinationPort: 3 } as const;
 const ctaFilter = { original: 1, reply: 2 } as const;
 const field = { source: 1, destination: 2, protocol: 8, destinationPort: 32 } as const;
 const status = { seenReply: 2, assured: 4 } as const;
-/** CTA_PROTOINFO_TCP, its CTA_PROTOINFO_TCP_FLAGS_ORIGINAL, and IP_CT_TCP_FLAG_…. */
-const tcpInfo = { tcp: 1, originalFlags: 4, windowScale: 0x01, liberal: 0x08 } as const;
+/** TCP_CONNTRACK_FIN_WAIT and TCP_CONNTRACK_CLOSE. */
+const closingStates = { first: 4, last: 8 } as const;
+/** CTA_PROTOINFO_TCP, its CTA_PROTOINFO_TCP_STATE and CTA_PROTOINFO_TCP_FLAGS_ORIGINAL, and IP_CT_TCP_FLAG_…. */
+const tcpInfo = { tcp: 1, state: 1, originalFlags: 4, windowScale: 0x01, liberal: 0x08 } as const;
 
 const protocolNumbers: Readonly<Record<FlowProtocol, number>> = { tcp: 6, udp: 17, sctp: 132 };
 const protocolNames: Readonly<Record<number, FlowProtocol>> = { 6: "tcp", 17: "udp", 132: "sctp" };
@@ -106,6 +117,8 @@ export function readFlow(listed: Buffer): Flow | undefined {
   if (!original || !reply || attributes.get(cta.zone)) return undefined;
   // The status is in network byte order.
   const bits = attributes.get(cta.status)?.at(3) ?? 0;
+  const mark = readNetworkU32(attributes, cta.mark);
+  const state = tcpByte(attributes.get(cta.protocolInfo), tcpInfo.state);
   return {
     protocol: protocolNames[original.protocol] ?? "other",
     original: original.tuple,
@@ -113,14 +126,20 @@ export function readFlow(listed: Buffer): Flow | undefined {
     isReplied: (bits & status.seenReply) !== 0,
     isAssured: (bits & status.assured) !== 0,
     ...(isPickedUp(attributes.get(cta.protocolInfo)) && { isPickedUp: true }),
+    ...(state >= closingStates.first && state <= closingStates.last && { isClosing: true }),
+    ...(mark && { mark }),
   };
 }
 
 /** Linux turns off the check of the window for such a connection, because only a handshake shows its scale. */
 export function isPickedUp(protocolInfo: Buffer | undefined): boolean {
-  const tcp = protocolInfo && new Attributes(protocolInfo, 0).get(tcpInfo.tcp);
-  const flags = (tcp && new Attributes(tcp, 0).get(tcpInfo.originalFlags)?.at(0)) ?? 0;
+  const flags = tcpByte(protocolInfo, tcpInfo.originalFlags);
   return (flags & (tcpInfo.liberal | tcpInfo.windowScale)) === tcpInfo.liberal;
+}
+
+function tcpByte(protocolInfo: Buffer | undefined, attribute: number): number {
+  const tcp = protocolInfo && new Attributes(protocolInfo, 0).get(tcpInfo.tcp);
+  return (tcp && new Attributes(tcp, 0).get(attribute)?.at(0)) ?? 0;
 }
 
 /** @throws KERNEL_BAD_MESSAGE */

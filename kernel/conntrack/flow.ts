@@ -22,6 +22,10 @@ export interface Flow {
   readonly isAssured: boolean;
   /** conntrack missed the handshake of this TCP connection, so `original` may be the server's direction. */
   readonly isPickedUp?: true;
+  /** One end of this TCP connection has sent a FIN or a reset. */
+  readonly isClosing?: true;
+  /** Absent if it is 0. */
+  readonly mark?: number;
 }
 
 /** Selects at least the flows that match all fields. Linux may return more, so a filter only saves work. */

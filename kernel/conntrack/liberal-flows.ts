@@ -4,16 +4,10 @@
  *
  * Source: nlattr_to_tcp() in net/netfilter/nf_conntrack_proto_tcp.c.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { flag } from "../netlink/constants.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
-import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
-import { refusal } from "../refusal.ts";
+import { changeFlows, type FlowSockets } from "./change-flows.ts";
 import type { Flow } from "./flow.ts";
-import { readFlow, writeFlowDeletion, writeFlowQuery } from "./flow-codec.ts";
-import type { FlowTable } from "./flows.ts";
 
-const messageType = { change: 0x100, get: 0x101 } as const;
 const nested = 0x8000;
 /** CTA_PROTOINFO, CTA_PROTOINFO_TCP, and CTA_PROTOINFO_TCP_FLAGS_ORIGINAL and _REPLY. */
 const cta = { protocolInfo: 4, tcp: 1, flagsByDirection: [4, 5] } as const;
@@ -22,7 +16,6 @@ const tcpFlag = { liberal: 0x08, unacknowledged: 0x10, hasAckMax: 0x20 } as cons
 /** `struct nf_ct_tcp_flags`: the new flags, and their mask. */
 const liberal = Uint8Array.of(tcpFlag.liberal, tcpFlag.liberal | tcpFlag.unacknowledged | tcpFlag.hasAckMax);
 const settled = Uint8Array.of(0, tcpFlag.unacknowledged);
-const errnoNoEntry = 2;
 
 export function writeTcpFlags(writer: MessageWriter, change: "liberal" | "settled"): void {
   writer.nest(cta.protocolInfo | nested, () =>
@@ -33,39 +26,7 @@ export function writeTcpFlags(writer: MessageWriter, change: "liberal" | "settle
 }
 
 /** Returns the number of chosen flows. @throws KERNEL_REFUSED */
-export async function makeFlowsLiberal(
-  { openReader, socket }: Omit<FlowTable, "size">,
-  isChosen: (flow: Flow) => boolean,
-): Promise<number> {
-  const reader = openReader();
-  let total = 0;
-  try {
-    for (const page of reader.pages("list flows", messageType.get, (to) => writeFlowQuery(to, undefined))) {
-      const chosen = page.filter((listed) => {
-        const flow = readFlow(listed);
-        return flow?.protocol === "tcp" && isChosen(flow);
-      });
-      if (chosen.length > 0) changeListed(socket(), chosen);
-      total += chosen.length;
-      await nextTurn();
-    }
-    return total;
-  } finally {
-    reader.close();
-  }
-}
-
-function changeListed(socket: NetlinkSocket, flows: readonly Buffer[]): void {
-  const { writer } = socket;
-  let sequence = 0;
-  writer.reset();
-  for (const listed of flows) {
-    sequence = socket.nextSequence();
-    // A change names its flow as a deletion does.
-    writeFlowDeletion(writer.begin(messageType.change, flag.request, sequence), listed);
-    writeTcpFlags(writer, "liberal");
-    writer.end();
-  }
-  for (const { errno, sentence } of socket.sendBatch("change flows", sequence).values())
-    if (errno !== errnoNoEntry) throw refusal("change a flow", errno, sentence);
+export function makeFlowsLiberal(sockets: FlowSockets, isChosen: (flow: Flow) => boolean): Promise<number> {
+  const isChosenTcp = (flow: Flow) => flow.protocol === "tcp" && isChosen(flow);
+  return changeFlows(sockets, isChosenTcp, (writer) => writeTcpFlags(writer, "liberal"));
 }

@@ -107,6 +107,8 @@ export const noPrefixRoute = 0x200;
 
 export const rta = {
   destination: 1,
+  source: 2,
+  inLink: 3,
   outLink: 4,
   gateway: 5,
   priority: 6,
@@ -114,6 +116,7 @@ export const rta = {
   metrics: 8,
   multipath: 9,
   table: 15,
+  mark: 16,
   via: 18,
   metricMtu: 2,
 } as const;

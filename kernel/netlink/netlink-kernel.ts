@@ -20,6 +20,7 @@ import type {
   NftSetName,
   PacketPort,
   PacketPortOptions,
+  RoutedPacket,
   RoutePath,
   RouteQuery,
   TcpConnection,
@@ -201,10 +202,10 @@ export class NetlinkKernel implements Kernel {
     return entries.filter((entry) => entry.linkIndex === linkIndex);
   }
 
-  async routeTo(destination: Ip): Promise<RoutePath> {
+  async routeTo(destination: Ip, packet?: RoutedPacket): Promise<RoutePath> {
     const what = `ip route get ${destination}`;
     const answer = this.#socket.ask(what, messageType.getRoute, (writer) =>
-      writeRouteLookup(writer, destination),
+      writeRouteLookup(writer, destination, packet),
     );
     if (!answer) throw refusal(what, "ENETUNREACH");
     return readRoutePath(answer.body);
@@ -295,8 +296,21 @@ export class NetlinkKernel implements Kernel {
 
   async makeFlowsLiberal(isChosen: (flow: Flow) => boolean): Promise<number> {
     const { makeFlowsLiberal } = await import("../conntrack/liberal-flows.ts");
-    const table = { openReader: () => this.#openNetfilter(), socket: () => this.#netfilterSocket() };
-    return makeFlowsLiberal(table, isChosen);
+    return makeFlowsLiberal(this.#flowSockets, isChosen);
+  }
+
+  async markFlows(isChosen: (flow: Flow) => boolean, bits: number): Promise<number> {
+    const { markFlows } = await import("../conntrack/change-flows.ts");
+    return markFlows(this.#flowSockets, isChosen, bits);
+  }
+
+  async forEachFlow(visit: (flow: Flow) => void): Promise<void> {
+    const { forEachFlow } = await import("../conntrack/change-flows.ts");
+    await forEachFlow(this.#flowSockets, visit);
+  }
+
+  get #flowSockets() {
+    return { openReader: () => this.#openNetfilter(), socket: () => this.#netfilterSocket() };
   }
 
   async sampleFlows(max: number) {

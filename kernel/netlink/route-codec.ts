@@ -15,7 +15,7 @@ import {
   ipToBytes,
 } from "../../base/addr/index.ts";
 import { defaultMetric, defaultScope, normalRoute, viaOtherFamily } from "../entries.ts";
-import type { RoutePath, RouteQuery } from "../kernel.ts";
+import type { RoutedPacket, RoutePath, RouteQuery } from "../kernel.ts";
 import type { Route, RouteType } from "../objects.ts";
 import type { RouteSpec } from "../operation.ts";
 import { familyNumber } from "./address-codec.ts";
@@ -84,6 +84,7 @@ function writeNextHop(writer: MessageWriter, route: WritableRoute, via: Ip): voi
 }
 
 interface RouteHeader {
+  readonly sourcePrefix?: number;
   readonly table?: number;
   readonly protocol?: number;
   readonly scope?: number;
@@ -92,9 +93,9 @@ interface RouteHeader {
 }
 
 function writeHeader(writer: MessageWriter, family: Family, prefix: number, header: RouteHeader): void {
-  const { table = 0, protocol = 0, scope = 0, type = 0, flags = 0 } = header;
+  const { sourcePrefix = 0, table = 0, protocol = 0, scope = 0, type = 0, flags = 0 } = header;
   const shortTable = table < 256 ? table : 0;
-  writer.u8(familyNumber(family)).u8(prefix).u8(0).u8(0);
+  writer.u8(familyNumber(family)).u8(prefix).u8(sourcePrefix).u8(0);
   writer.u8(shortTable).u8(protocol).u8(scope).u8(type).u32(flags);
 }
 
@@ -104,10 +105,18 @@ export function writeRouteQuery(writer: MessageWriter, family: Family, query: Ro
   if (query.linkIndex !== undefined) writer.attributeU32(rta.outLink, query.linkIndex);
 }
 
-export function writeRouteLookup(writer: MessageWriter, destination: Ip): void {
+export function writeRouteLookup(
+  writer: MessageWriter,
+  destination: Ip,
+  { source, linkIndex, mark }: RoutedPacket = {},
+): void {
   const bytes = ipToBytes(destination);
-  writeHeader(writer, familyOf(destination), bytes.length * 8, {});
+  const prefix = bytes.length * 8;
+  writeHeader(writer, familyOf(destination), prefix, { sourcePrefix: source ? prefix : 0 });
   writer.attribute(rta.destination, bytes);
+  if (source) writer.attribute(rta.source, ipToBytes(source));
+  if (linkIndex !== undefined) writer.attributeU32(rta.inLink, linkIndex);
+  if (mark !== undefined) writer.attributeU32(rta.mark, mark);
 }
 
 /** Undefined for a type outside of RouteType. @throws KERNEL_BAD_MESSAGE */

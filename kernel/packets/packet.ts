@@ -23,7 +23,7 @@ const tcpHeaderBytes = 20;
 /** Firewalls may drop a SYN without a maximum segment size. This option has 1,220 bytes. */
 const synOptions = Uint8Array.of(2, 4, 4, 196);
 const synHeaderBytes = tcpHeaderBytes + synOptions.length;
-const tcpFlag = { syn: 2, reset: 4 } as const;
+const tcpFlag = { syn: 2, reset: 4, ack: 16 } as const;
 
 export function packetBytes(
   { source, destination, sourcePort, port, payload, ecn = 0 }: Datagram,
@@ -38,13 +38,23 @@ export function packetBytes(
 }
 
 /** The payload is zeros. A reset acknowledges the SYN flag and the payload (RFC 9293 section 3.10.7.1). */
-export function synBytes({ source, destination, sourcePort, port, window, bytes, ack }: SynSegment): Buffer {
+export function synBytes({
+  source,
+  destination,
+  sourcePort,
+  port,
+  window,
+  bytes,
+  ack,
+  isReset,
+}: SynSegment): Buffer {
   const segment = Buffer.alloc(bytes - ipHeaderBytes[familyOf(source)]);
   segment.writeUInt16BE(sourcePort, 0);
   segment.writeUInt16BE(port, 2);
   segment.writeUInt32BE((ack - 1 - (segment.length - synHeaderBytes)) >>> 0, 4);
   segment.writeUInt8((synHeaderBytes / 4) << 4, 12);
-  segment.writeUInt8(tcpFlag.syn, 13);
+  if (isReset) segment.writeUInt32BE(ack, 8);
+  segment.writeUInt8(isReset ? tcpFlag.reset | tcpFlag.ack : tcpFlag.syn, 13);
   segment.writeUInt16BE(window, 14);
   segment.set(synOptions, tcpHeaderBytes);
   return withIpHeader(source, destination, tcp, segment);

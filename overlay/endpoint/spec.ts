@@ -13,6 +13,8 @@ export interface HandOver {
   readonly peerIfname: string;
   /** Gateways that the runtime sets, one per family. Two interfaces of one container cannot share them. */
   readonly gateways: readonly Ip[];
+  /** The ranges of routes that the runtime leads to this interface. */
+  readonly ranges?: readonly Cidr[];
 }
 
 export type BridgeLink = Extract<LinkSpec, { readonly kind: "bridge" }> &

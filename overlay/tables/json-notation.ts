@@ -3,7 +3,7 @@
  * table, so an intact one needs no change, and a damaged one only that of its damaged parts.
  *
  * Definitions, rules and elements are canonical JSON text, without handles, counts and the order of keys. Versions of nft list
- * a single flag differently: as text, or as an array with one item.
+ * a single flag differently: as text, or as an array with one item. Only some list `dynamic`, which nft sets by itself.
  */
 import { recordChain, refusalRecording } from "../nft/refusals.ts";
 import type { TableName } from "./names.ts";
@@ -82,7 +82,13 @@ function pairOf(element: unknown): readonly [string, string] {
 
 function canonical(value: unknown, key = ""): string {
   if (key === "packets" || key === "bytes") return "0";
-  if (key === "flags") return JSON.stringify([value].flat().sort());
+  if (key === "flags")
+    return JSON.stringify(
+      [value]
+        .flat()
+        .filter((flag) => flag !== "dynamic")
+        .sort(),
+    );
   if (Array.isArray(value)) return `[${value.map((item) => canonical(item)).join()}]`;
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
   const fields = value as Fields;

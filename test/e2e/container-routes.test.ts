@@ -150,3 +150,21 @@ test("with CNI, an interface behind that of another plugin leads to the same des
   expect(defaultRoutes(netns)).toMatch(/^default via 172\.31\.0\.1 .*via fd31::1 /s);
   await reachesFabric(netns);
 });
+
+test("the first connection of a Docker container takes the route of its second network", async () => {
+  const range = "198.51.100.0/24";
+  for (const each of [range, "172.30.0.0/16"])
+    h1.run(h1.heddle("route", "add", each, "--via", "h1", "--network", "shop"));
+  docker("create", "--network", "shop", "--name", "first", image, "/bin/busybox", "sleep", "600");
+  // The subnet of `app` lies in the second range, and Docker would refuse it beside a route to that range.
+  for (const network of ["app", "common"]) docker("network", "connect", network, "first");
+  docker("start", "first");
+  const netns = netnsOf("first");
+  const { ipv4 } = lab.inspect(h1, "shop", "first");
+  expect(inside(netns, "ip", "route", "get", "198.51.100.1")).toContain(`src ${ipv4}`);
+  await expect.poll(() => inside(netns, "ip", "route"), commandPoll).not.toContain(range);
+  expect(inside(netns, "ip", "route", "get", "198.51.100.1")).toContain(`src ${ipv4}`);
+
+  // The agent adds nothing to a container with one network, so this route precedes the start.
+  expect(docker("run", "--rm", "--network", "shop", image, "/bin/busybox", "ip", "route")).toContain(range);
+});

@@ -65,12 +65,64 @@ export function comesFrom(from: Caller | Host, address: string, source: string, 
   );
 }
 
+const sessionCommand = [process.execPath, join(import.meta.dirname, "idle-session.ts")];
+const sessionPort = "7001";
+
+/** A server with idle connections. */
+export class Sessions {
+  readonly #server: Background;
+  #opened = 0;
+
+  static async serve(place: Pick<Container, "start">): Promise<Sessions> {
+    const server = place.start([...sessionCommand, "serve", sessionPort]);
+    await ready(server);
+    return new Sessions(server);
+  }
+
+  private constructor(server: Background) {
+    this.#server = server;
+  }
+
+  async open(from: Pick<Container, "start">, address: string) {
+    const name = `session ${this.#opened++}`;
+    const client = from.start([...sessionCommand, "open", address, sessionPort, name]);
+    const lines = () => client.stdout.split("\n").slice(0, -1);
+    const line = (index: number) => waitFor(`an answer in ${name} to ${address}`, () => lines()[index]);
+    return {
+      /** The address under which the server sees the client. */
+      source: await line(0),
+      /** Returns that address again, or `ended`. */
+      ask: () => {
+        const { length } = lines();
+        if (lines().includes("ended")) return Promise.resolve("ended");
+        client.kill("SIGUSR2");
+        return line(length);
+      },
+      clientReset: () => waitFor(`the client of ${name} to get a reset`, () => lines().includes("ended")),
+      serverReset: () =>
+        waitFor(`the server of ${name} to get a reset`, () => this.#server.stdout.includes(`${name} ended`)),
+    };
+  }
+}
+
+export type Session = Awaited<ReturnType<Sessions["open"]>>;
+
+export function gatewayOf(host: Host): string | undefined {
+  const details = routesRow(host)?.details as { routes: readonly { gateway?: string }[] } | undefined;
+  return details?.routes[0]?.gateway;
+}
+
 export function routesRow(host: Host, name = "routes"): ComponentStatus | undefined {
   return componentsOf(host).find((each) => each.name === name);
 }
 
-/** Attaches a new container to any network of the cluster. */
-export async function attachTo(cluster: TestCluster, host: Host, network: string): Promise<Client> {
+/** Attaches a new container to any network of the cluster, or gives the container `to` a second interface. */
+export async function attachTo(
+  cluster: TestCluster,
+  host: Host,
+  network: string,
+  to?: Container,
+): Promise<Client> {
   const conf = join(host.confDir, network);
   cluster.fabric.ask(
     host,
@@ -83,9 +135,11 @@ export async function attachTo(cluster: TestCluster, host: Host, network: string
     "--conf-dir",
     conf,
   );
-  const container = cluster.container(host);
+  const container = to ?? cluster.container(host);
   const runtime = new CniRuntime({ binDirs: [host.binDir], conf, enter: host.enter });
-  const [ipv4 = "", ipv6 = ""] = addressesOf(await runtime.add(container.attachment)).toSorted();
+  const [ipv4 = "", ipv6 = ""] = addressesOf(
+    await runtime.add({ ...container.attachment, ifname: to ? "eth1" : "eth0" }),
+  ).toSorted();
   return { container, ipv4, ipv6 };
 }
 
@@ -93,8 +147,12 @@ export class RoutedSite {
   readonly cluster: TestCluster;
   readonly db: Host;
 
-  static async open(agentOptions: readonly string[] = [], relay?: string): Promise<RoutedSite> {
-    const hosts = { near: 1, s1: 1, s2: 1, far: 2 };
+  static async open(
+    agentOptions: readonly string[] = [],
+    relay?: string,
+    more: Readonly<Record<string, number>> = {},
+  ): Promise<RoutedSite> {
+    const hosts = { near: 1, s1: 1, s2: 1, far: 2, ...more };
     const agent = ({ name }: Host) => [
       ...agentOptions,
       "--no-docker",
@@ -128,7 +186,7 @@ export class RoutedSite {
     return output;
   }
 
-  attach(host: string, network: string): Promise<Client> {
-    return attachTo(this.cluster, this.cluster.host(host), network);
+  attach(host: string, network: string, to?: Container): Promise<Client> {
+    return attachTo(this.cluster, this.cluster.host(host), network, to);
   }
 }

@@ -7,9 +7,10 @@ import {
   type Client,
   comesFrom,
   echoPort,
+  gatewayOf,
   lan,
   RoutedSite,
-  routesRow,
+  Sessions,
   seenBy,
   serveSources,
   sourceAt,
@@ -22,11 +23,6 @@ let [client, secret] = [] as unknown as [Client, Client];
 async function addRoute(range: string, more: string): Promise<void> {
   onTestFinished(() => site.change(`route rm ${range}`).then(() => undefined));
   await site.change(`route add ${range} ${more}`);
-}
-
-function gatewayOf(host: Host): string | undefined {
-  const details = routesRow(host)?.details as { routes: readonly { gateway?: string }[] } | undefined;
-  return details?.routes[0]?.gateway;
 }
 
 /** Loads a table of nftables until the test ends. */
@@ -98,7 +94,8 @@ describe("a client that reaches its first gateway through a relay", { timeout: 1
     await waitFor("the relay", () => /^s1 .* relay/m.test(far.run(far.heddle("node", "ls"))), 60_000);
   }
 
-  test("does not return to that gateway before the relay does", async () => {
+  test("stays with the spare, as the relay does, also after its reboot", async () => {
+    const s2 = site.cluster.host("s2");
     await cutFarFromS1();
     await addRoute(lan.range4, "--via s1 s2 --network secret");
     await comesFrom(secret.container, lan.db4, "10.0.5.1");
@@ -110,19 +107,34 @@ describe("a client that reaches its first gateway through a relay", { timeout: 1
     const { stdout } = await secret.container.runAsync(askCommand(lan.db4, { protocol: "udp", times: 60 }));
     expect(gatewayOf(far)).toBe("s2");
     expect(stdout.split("10.0.5.2 ").length).toBeGreaterThan(50);
+
+    const session = await (await Sessions.serve(site.db)).open(secret.container, lan.db4);
+    await site.cluster.fabric.agent(far).killHard();
+    await site.cluster.fabric.agent(near).killHard();
+    near.run(["sh", "-c", "nft flush ruleset; conntrack -F; while ip rule delete protocol 72; do :; done"]);
+    const idle = () => !s2.run(["nft", "list", "table", "inet", "heddle"]).includes("{ ip expires");
+    await waitFor("the spare to seem unused", idle);
+    await site.cluster.startAgent(near);
+    expect(gatewayOf(near), "the relay after a reboot").toBe("s2");
+    await site.cluster.startAgent(far);
+    await site.cluster.connected();
+    await site.change("wait");
+    expect([near, far].map(gatewayOf)).toEqual(["s2", "s2"]);
+    expect(await session.ask()).toBe("10.0.5.2");
   });
 
   test("follows a relay that is a gateway itself", async () => {
     await cutFarFromS1();
-    await addRoute("10.77.3.0/24", "--via s1 near --network secret");
-    await waitFor("the relay's choice", () => gatewayOf(far) === "near");
+    await addRoute("10.77.3.0/24", "--via near --network secret");
+    await site.change("route update 10.77.3.0/24 --via s1 near");
+    expect([near, far].map(gatewayOf)).toEqual(["near", "near"]);
   });
 
   test("passes through such a relay while its firewall blocks the range", async () => {
     const partner = site.cluster.lab.addHost("partner", 4);
     await serveSources(partner);
     await cutFarFromS1();
-    await addRoute("10.77.4.0/24", "--via s1 near --network secret");
+    await addRoute("10.77.4.0/24", "--via near s1 --network secret");
     await comesFrom(secret.container, partner.address, near.address);
     const accepted = ['iifname "hd*"', 'oifname "hd*"', 'oifname "heddle*"'].map((each) => `${each} accept`);
     addTable(near, `chain c { type filter hook forward priority 0; policy drop; ${accepted.join("; ")}; }`);

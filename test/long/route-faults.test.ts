@@ -13,6 +13,7 @@ import {
   lan,
   RoutedSite,
   routesRow,
+  Sessions,
   serveSources,
   sourceAt,
 } from "../lab/routed-site.ts";
@@ -85,7 +86,7 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
     expect(router.run(["nft", "list", "table", "inet", "site"])).toContain("packets 0 ");
   });
 
-  test("while its firewall blocks the range, unless it is the last one", async () => {
+  test("while its firewall blocks the range, but not while connections pass it", async () => {
     await addRoute(lan.range4);
     await comesFrom(client.container, lan.db4, "10.0.5.1");
     // The checks of the host take this firewall for closed too.
@@ -95,13 +96,25 @@ describe("a gateway is passed over", { timeout: 120_000 }, () => {
     await expect.poll(() => shown(lan.range4), slowly).toMatch(/s2 +blocked +10\.0\.5\.2 +its firewall/);
     const rules = () => s2.run(["nft", "-a", "list", "chain", "inet", "heddle", "routes_probes"]);
     const before = rules();
+    const sessions = await Sessions.serve(site.db);
+    await site.change("wait");
+    expect(rules(), "the agent finds its rule as it wrote it").toBe(before);
     site.cluster.lab.cable(s1, false);
     await comesFrom(client.container, lan.db4, "10.0.5.2");
+    const session = await sessions.open(client.container, lan.db4);
+    await expect.poll(() => shown(lan.range4), slowly).toMatch(/s2 +ready/);
     site.cluster.lab.cable(s1, true);
-    await comesFrom(client.container, lan.db4, "10.0.5.1");
+    await site.cluster.fabric.agent(s2).killHard();
+    await site.cluster.startAgent(s2);
     await site.cluster.connected();
-    expect(rules(), "the agent finds its rule as it wrote it").toBe(before);
+    await waitFor("the diagnosis", () => routesRow(s2, "host")?.summary.includes(lan.range4));
+    await waitFor("the return", () => routesRow(far)?.state === "ok");
+    const { stdout } = await client.container.runAsync(askCommand(lan.db4, { protocol: "udp", times: 40 }));
+    expect(stdout).not.toContain("10.0.5.1 ");
+    expect(await session.ask()).toBe("10.0.5.2");
     s2.run(["nft", "add", "rule", "inet", "site", "c", "accept"]);
+    for (const via of ["s1 --yes", "s1 s2"]) await site.change(`route update ${lan.range4} --via ${via}`);
+    await comesFrom(client.container, lan.db4, "10.0.5.1");
     addTable(s1, `chain c { ${forward}; }`);
     await comesFrom(client.container, lan.db4, "10.0.5.2");
   });

@@ -2,7 +2,13 @@
  * The hooks by which parts shape the node's network. The data plane calls them in the order of the parts, and none
  * before all parts are open. Only `mesh` is read earlier.
  */
-import type { EndpointSpec, MeshPath, NodeDesired, PublishedPort } from "../../../overlay/index.ts";
+import type {
+  AttachedEndpoint,
+  EndpointSpec,
+  MeshPath,
+  NodeDesired,
+  PublishedPort,
+} from "../../../overlay/index.ts";
 import type { EndpointFlows, PortClaimant, ReservedPorts } from "../../../plugins/index.ts";
 import type { FabricView } from "./fabric-view.ts";
 
@@ -23,6 +29,8 @@ export interface DataplaneHooks {
   reservedPorts?(claimant: PortClaimant, ports: readonly PublishedPort[]): Promise<ReservedPorts | undefined>;
   /** Resolves when the endpoint may get its interface. A rejection fails the attachment. */
   admit?(endpoint: EndpointSpec): Promise<void>;
+  /** Completes an endpoint that has its interface, before its container starts. Must not throw. */
+  attached?(endpoint: AttachedEndpoint): Promise<AttachedEndpoint>;
   /** Receives the state that a pass of the reconciler has applied. `isLocal`: only the links of containers have changed. */
   applied?(state: NodeDesired, isRulesetReplaced: boolean, isLocal: boolean): void;
   /** Follows the end and the reuse of container addresses. */

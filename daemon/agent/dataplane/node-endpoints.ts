@@ -48,7 +48,9 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     links: {
       attach: async (spec) => {
         for (const part of hooks) if (part.admit) await part.admit(spec);
-        return reconciler.attach(spec);
+        let endpoint = await reconciler.attach(spec);
+        for (const part of hooks) if (part.attached) endpoint = await part.attached(endpoint);
+        return endpoint;
       },
       detach: (target, onWithdrawn) => reconciler.detach(target, onWithdrawn),
       check: (spec) => reconciler.check(spec),

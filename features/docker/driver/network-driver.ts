@@ -13,7 +13,15 @@
  * and Linux accepts a destination once. Every interface has routes to its own network's pools. So replies leave
  * by the interface on which the request arrived, whichever one Docker chooses for the default route.
  */
-import { familyOf, hostCidr, type Ip, parseIpWithPrefix, parseMac } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFamily,
+  familyOf,
+  hostCidr,
+  type Ip,
+  parseIpWithPrefix,
+  parseMac,
+} from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { Slots } from "../../../base/queue/index.ts";
@@ -169,7 +177,7 @@ export class NetworkDriver {
       },
       Gateway: network.internal ? "" : gatewayFor(4),
       GatewayIPv6: network.internal ? "" : gatewayFor(6),
-      StaticRoutes: this.#routes(endpoint, sandbox.key, gateways),
+      StaticRoutes: this.#routes(endpoint, sandbox.key, gateways, link?.handover?.ranges),
       DisableGatewayService: true,
     };
   }
@@ -306,7 +314,12 @@ export class NetworkDriver {
       .filter(({ id, sandbox }) => id !== except && sandbox?.key === key);
   }
 
-  #routes(endpoint: DockerEndpoint, sandboxKey: string, gateways: readonly Ip[]): readonly object[] {
+  #routes(
+    endpoint: DockerEndpoint,
+    sandboxKey: string,
+    gateways: readonly Ip[],
+    ranges: readonly Cidr[] = [],
+  ): readonly object[] {
     const connected = gateways.map((ip) => ({
       Destination: hostCidr(ip),
       RouteType: connectedRoute,
@@ -315,12 +328,11 @@ export class NetworkDriver {
     const isDuplicate = this.#inSandbox(sandboxKey, endpoint.id).some(
       ({ network }) => network === endpoint.network,
     );
-    if (isDuplicate) return connected;
     const network = this.#options.plan.network(endpoint.network);
     // The address and its prefix lead to the containers of a segment.
-    const pools = network && !hasSegment(network) ? network.pools : [];
-    const byGateway = pools.flatMap(({ cidr }) => {
-      const gateway = gateways.find((ip) => familyOf(ip) === (cidr.includes(":") ? 6 : 4));
+    const pools = network && !hasSegment(network) && !isDuplicate ? network.pools : [];
+    const byGateway = [...pools.map(({ cidr }) => cidr), ...ranges].flatMap((cidr) => {
+      const gateway = gateways.find((ip) => familyOf(ip) === cidrFamily(cidr));
       return gateway === undefined ? [] : [{ Destination: cidr, RouteType: nextHopRoute, NextHop: gateway }];
     });
     return [...connected, ...byGateway];

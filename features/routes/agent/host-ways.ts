@@ -13,12 +13,13 @@ import {
   cidrPrefix,
   familyOf,
   type Ip,
-  ipAdd,
   isLinkLocal,
   rangeWithout,
+  samplesOf,
 } from "../../../base/addr/index.ts";
 import { type Address, chosenRoute, type Kernel, type Link, type Route } from "../../../kernel/index.ts";
 import { isGuestPort, isOurs, routeProtocol } from "../../../overlay/index.ts";
+import { replyMark } from "./marks.ts";
 import { isMasqueradeSource } from "./masquerade-source.ts";
 
 /** A route of the host to a part of the range, such as that of a LAN in a site's wider range. */
@@ -85,6 +86,8 @@ interface HostState {
 
 /** Routes inside a range that are followed. */
 const partsMax = 8;
+/** Skips the route, which may capture the host's own packets. */
+export const ownWay = { mark: replyMark } as const;
 
 /** @throws KERNEL_REFUSED */
 export async function readHostWays(kernel: WayKernel, ranges: readonly Cidr[]): Promise<HostWays> {
@@ -155,7 +158,7 @@ async function partsOf(inside: readonly Route[], host: HostState): Promise<WayPa
   const parts: WayPart[] = [];
   for (const { to, linkIndex = 0 } of ordered.slice(0, partsMax))
     for (const ip of samplesOf(to)) {
-      const path = await chosenRoute(kernel, ip);
+      const path = await chosenRoute(kernel, ip, ownWay);
       if (path?.linkIndex !== linkIndex) continue;
       const isPinned = !isMasqueradeSource(ip, path, host);
       parts.push({ to, link: outer.get(linkIndex)?.name ?? "", source: path.source, isPinned });
@@ -177,7 +180,7 @@ async function wayTo(range: Cidr, host: HostState): Promise<Way> {
   ]);
   let problem: string | undefined;
   for (const ip of [...tried].flatMap(samplesOf)) {
-    const path = await chosenRoute(kernel, ip);
+    const path = await chosenRoute(kernel, ip, ownWay);
     const link = path && links.get(path.linkIndex);
     if (!link) continue;
     // A range of one address may be the gateway itself.
@@ -211,11 +214,4 @@ async function wayTo(range: Cidr, host: HostState): Promise<Way> {
     return { ...way, guard: { ranges, links: [...allowed].toSorted() } };
   }
   return { problem: problem ?? "has no route to the range" };
-}
-
-/** One of the two may be the host's own address. */
-function samplesOf(range: Cidr): Ip[] {
-  const first = cidrFirst(range);
-  const last = cidrLast(range);
-  return first === last ? [first] : [ipAdd(first, 1), ipAdd(last, -1)];
 }

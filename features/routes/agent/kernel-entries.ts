@@ -6,11 +6,12 @@
  *   iif lo to RANGE          lookup hosts      has only the captured parts of the range
  *   from POOL to RANGE       lookup plain, or encrypted
  *
- * The last two skip marked packets, so replies to clients in the range leave as they did without the route. The rules choose by
+ * The last two skip marked packets, so replies to clients in the range, and flows older than the route, leave as they did
+ * without it. The rules choose by
  * source, so the range may contain the node itself and the endpoints of its tunnels. Below each gateway's route lies an
  * unreachable one, so no packet falls through to the host's own routes, even while nftables is empty.
  */
-import { type Cidr, cidrFamily, type Family } from "../../../base/addr/index.ts";
+import { type Cidr, cidrFamily, type Family, rangeWithout } from "../../../base/addr/index.ts";
 import type { Rule } from "../../../kernel/index.ts";
 import {
   type Carrier,
@@ -24,7 +25,7 @@ import {
 import { hasTunnels } from "../route.ts";
 import { transitRanges } from "../transit-addresses.ts";
 import { replyMark } from "./marks.ts";
-import type { NodeRoute, Routing } from "./routing.ts";
+import { type NodeRoute, type Routing, usesTunnel } from "./routing.ts";
 
 const {
   plainTable: plain,
@@ -49,9 +50,10 @@ export function kernelEntries(routing: Routing, desired: NodeDesired, carrier: C
     ...routing.partners.flatMap(({ name, addresses }) =>
       addresses.flatMap((each) => carry(name, each, plain)),
     ),
-    ...routing.routes.flatMap((route) =>
-      route.role === "exit" ? exitEntries(route, desired, carry) : clientEntries(route, carry),
-    ),
+    ...routing.routes.flatMap((route) => [
+      ...(route.role === "exit" ? exitEntries(route, desired, carry) : []),
+      ...(usesTunnel(route) ? clientEntries(route, carry) : []),
+    ]),
   ];
 }
 
@@ -59,13 +61,18 @@ function clientEntries(route: NodeRoute, carry: Carry): TableEntry[] {
   const { range: to, gateway, captured } = route;
   const family = cidrFamily(to);
   const tableOf = (source: Cidr) => (route.encrypted.includes(source) ? encrypted : plain);
-  const sources = [...route.pools, ...(route.hosts.length > 0 ? [transitRanges[family]] : [])];
+  const sources = [
+    ...route.pools,
+    ...(route.role === "relay" && route.hosts.length > 0 ? [transitRanges[family]] : []),
+  ];
   return [
     ...[...new Set(sources.map(tableOf))].flatMap((table) => [
       unreachable(to, table),
       ...carry(gateway, to, table),
     ]),
-    ...sources.map((from) => rule(family, priorities.pools, tableOf(from), { from, to, ...unmarked })),
+    ...rangeWithout(to, route.held).flatMap((part) =>
+      sources.map((from) => rule(family, priorities.pools, tableOf(from), { from, to: part, ...unmarked })),
+    ),
     // An unreachable route would make rp_filter drop the connections from the range, so packet-filter.ts refuses instead.
     ...captured.flatMap((part) => carry(gateway, part, hosts)),
     ...(captured.length > 0

@@ -3,80 +3,51 @@
  *
  * Always holds: WireGuard has a range among a peer's prefixes only while the packet filter guards that range. So a prefix is
  * added after the pass that has loaded its rules, and a route's rules go only after its prefix and its flows.
+ *
+ * A range that is new to this node is *held* at first: its rules are loaded, but the node's packets keep their own way until the open
+ * flows are marked and a gateway is chosen. So neither the route nor the first answers of its gateways end a connection.
  */
 
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
-import {
-  type Cidr,
-  cidrContains,
-  cidrFamily,
-  cidrOverlaps,
-  type Ip,
-  isIp,
-} from "../../../base/addr/index.ts";
-import { Runner } from "../../../base/clock/index.ts";
+import { type Cidr, cidrContains, type Ip, rangeWithout } from "../../../base/addr/index.ts";
+import { pause, Runner } from "../../../base/clock/index.ts";
 import { forEachEvent } from "../../../base/defects/index.ts";
 import type { OwnedProblem } from "../../../base/problems/index.ts";
-import { tenantOfNetwork } from "../../../base/tenancy/index.ts";
-import { isSocket, splitHostPort, type ViewHandle } from "../../../control/index.ts";
+import { type NodeFacts, writeJson } from "../../../daemon/agent/index.ts";
+import type { HostUses } from "../../../host/index.ts";
 import {
-  type AgentContext,
-  type Dataplane,
-  type FabricView,
-  type NodeFacts,
-  ServerAddresses,
-  writeJson,
-} from "../../../daemon/agent/index.ts";
-import { type HostUses, hostNameServers } from "../../../host/index.ts";
-import {
-  backendOf,
+  type AttachedEndpoint,
   coreTables,
   type DesiredExtension,
   type EndpointSpec,
+  extensionRulePriority,
   type NodeDesired,
   nftFamily,
 } from "../../../overlay/index.ts";
-import { routesKey } from "../../../registry/index.ts";
-import type { Store } from "../../../store/index.ts";
-import type { NodeWireguard } from "../../wireguard/node-wireguard.ts";
 import { routeLimits } from "../limits.ts";
-import { type RouteRecord, readRoutes } from "../route.ts";
 import type { RoutesShare } from "../share.ts";
-import { type TransitAddress, transitAddresses, transitRanges } from "../transit-addresses.ts";
-import { Exits } from "./exits.ts";
-import { GatewayProbes } from "./gateway-probes.ts";
-import { type HostWays, readHostWays } from "./host-ways.ts";
+import { FlowTasks } from "./flow-tasks.ts";
+import { FollowedRoutes, type Sources } from "./followed-routes.ts";
+import { type HandoverFacts, withHandoverRanges } from "./handover-ranges.ts";
+import { HostReader } from "./host-reader.ts";
 import { kernelEntries } from "./kernel-entries.ts";
 import { type Memory, memoryKey } from "./memory.ts";
+import { NodeGateways } from "./node-gateways.ts";
 import { arrivalChain, withRouteRules } from "./packet-filter.ts";
 import { type RouteOf, routeOf } from "./route-of.ts";
-import { isUnserved, type RouteState, routesRow } from "./routes-row.ts";
+import { hostUsesOf, routesShare, tenantProblemsOf } from "./route-reports.ts";
+import { routesRow } from "./routes-row.ts";
 import {
-  type Involvement,
-  involvementsOf,
   meshPrefixes,
   overlappedPool,
   planRouting,
   type RetiredRoute,
   type Routing,
+  usesTunnel,
 } from "./routing.ts";
-import { isStaleFlow } from "./stale-flows.ts";
+import type { TakenRange } from "./taken-ranges.ts";
 import { withRoutedRanges } from "./tenant-ranges.ts";
-import { uncapturedRanges } from "./uncaptured.ts";
-
-interface Sources extends Pick<AgentContext, "kernel" | "clock" | "log"> {
-  readonly node: { readonly name: string };
-  readonly journal: Store;
-  readonly connection: {
-    readonly fabric: ViewHandle;
-    readonly client: { readonly state: { readonly connected: boolean } };
-    fabricServers(): readonly string[];
-    reportChanged(): void;
-  };
-  readonly dataplane: Dataplane;
-  readonly wireguard: NodeWireguard;
-}
 
 interface RoutingExtension extends DesiredExtension {
   readonly routing: Routing;
@@ -84,75 +55,86 @@ interface RoutingExtension extends DesiredExtension {
 
 export class NodeRoutes {
   readonly #sources: Sources;
-  readonly #self: string;
-  readonly #probes: GatewayProbes;
-  readonly #exits: Exits;
-  readonly #serverAddresses: ServerAddresses;
+  readonly #followed: FollowedRoutes;
+  readonly #reader: HostReader;
+  readonly #gateways: NodeGateways;
+  readonly #tasks: FlowTasks;
   readonly #ending = new AbortController();
   readonly #rounds: Runner;
-  readonly #hostReader: Runner;
+  readonly #reads: Runner;
   readonly #finisher: Runner;
   #memory: Memory;
-  #view: FabricView | undefined;
-  #records: readonly RouteRecord[] = [];
-  #transit: ReadonlyMap<string, TransitAddress> = new Map();
-  /** The networks in which a container starts before the view has its block. */
-  readonly #expected = new Set<string>();
-  #involvements: readonly Involvement[] = [];
-  #host: HostWays = {
-    addresses: new Set(),
-    subnets: [],
-    bridges: { toLans: [], guestSubnets: [] },
-    ways: new Map(),
-  };
-  #servers: readonly Ip[] = [];
-  #nameServers: readonly Ip[] = [];
-  #blocked: readonly Cidr[] = [];
-  #isMember = true;
   #former: readonly RetiredRoute[];
+  #held: ReadonlyMap<Cidr, readonly Cidr[]> = new Map();
+  #taken: readonly TakenRange[] = [];
   #desired: RoutingExtension | undefined;
   #applied: RoutingExtension | undefined;
   /** The routes for which the flows were last examined. */
   #swept: unknown;
   #sweptAtMs = 0;
 
-  static async open(sources: Sources, memory: Memory | undefined): Promise<NodeRoutes> {
-    const routes = new NodeRoutes(sources, memory ?? { chosen: [], specific: [], former: [] });
+  static async open(sources: Sources, memory: Memory = { chosen: [], specific: [], former: [] }) {
+    const { kernel, node } = sources;
+    const routes = new NodeRoutes(sources, memory);
+    const isRebooted = !(await kernel.rules(4)).some(
+      (each) => each.priority === extensionRulePriority.transit,
+    );
+    const exits = memory.namesSelf ? [] : memory.specific.map(({ range }) => [range, node.name] as const);
+    routes.#gateways.probes.resume([...memory.chosen, ...exits], isRebooted);
+    await routes.#tasks.flows.resume(memory.passing ?? []);
     routes.#follow();
-    routes.#hostReader.request();
-    await routes.#hostReader.caughtUp();
+    routes.#reads.request();
+    await routes.#reads.caughtUp();
     routes.#plan();
     // The mesh would otherwise take the ranges from its peers until the first pass.
-    const table = await sources.kernel.nftTable(nftFamily, coreTables.packets.name).catch(() => undefined);
+    const table = await kernel.nftTable(nftFamily, coreTables.packets.name).catch(() => undefined);
     if (JSON.stringify(table ?? []).includes(`"${arrivalChain}"`)) routes.#carry(routes.#desired?.routing);
     return routes;
   }
 
   private constructor(sources: Sources, memory: Memory) {
-    const { kernel, clock, log, connection } = sources;
-    this.#sources = sources;
-    this.#self = sources.node.name;
-    this.#memory = memory;
-    this.#former = memory.former;
-    this.#probes = new GatewayProbes(kernel, memory.chosen);
-    this.#exits = new Exits(memory.specific);
-    this.#serverAddresses = new ServerAddresses(
-      () => [...connection.fabricServers(), ...this.#records.flatMap((route) => route.storeAddresses)],
-      clock,
-    );
+    const { kernel, clock, log } = sources;
     const runner = (action: string, pass: () => unknown) =>
       new Runner({ action, clock, pass, retryMs: 1000, onFailure: (error) => log.warn({ error }, action) });
+    const followed = new FollowedRoutes(sources);
+    this.#sources = sources;
+    this.#memory = memory;
+    this.#former = memory.former;
+    this.#followed = followed;
+    this.#reader = new HostReader(sources, followed, memory.specific);
+    this.#gateways = new NodeGateways(sources, followed, this.#reader.exits, () => this.#tasks.flows.blocked);
     this.#rounds = runner("probe the gateways of routes", () => this.#round());
-    this.#hostReader = runner("read the host's ways to routed ranges", () => this.#readHost());
+    this.#reads = runner("read the host's ways to routed ranges", () => this.#readHost());
     this.#finisher = runner("finish a change of routes", () => this.#finish());
-    const events = kernel.events(["link", "address", "route", "sysctl"], this.#ending.signal);
+    this.#tasks = new FlowTasks(sources, {
+      runner,
+      owners: () => ({
+        hostAddresses: this.#reader.host.addresses,
+        blocks: followed.blocksOf(followed.self),
+      }),
+      routing: () => this.#routing,
+      settled: () => this.#settled(),
+      send: (segment) => {
+        this.#gateways.probes.send(segment);
+        // Without routes, the round closes the socket again.
+        this.#rounds.start(routeLimits.gatewayRoundMs);
+      },
+      report: (losses) => this.#gateways.reportLosses(losses),
+      onReview: (busy) => {
+        this.#gateways.rejoin(busy);
+        if (this.#ending.signal.aborted) return;
+        this.#changed();
+        if (!isDeepStrictEqual(this.#tasks.flows.passing, this.#memory.passing)) this.#finisher.requestIn(0);
+      },
+    });
+    const events = kernel.events(["link", "address", "route", "rule", "sysctl"], this.#ending.signal);
     forEachEvent("watch the host's ways to routed ranges", events, () => {
-      if (this.#involvements.length > 0) this.#hostReader.requestIn(routeLimits.gatewayRoundMs);
+      if (followed.involvements.length > 0) this.#reads.requestIn(routeLimits.gatewayRoundMs);
     });
   }
 
   get ranges(): Cidr[] {
-    return this.#records.map(({ range }) => range);
+    return this.#followed.records.map(({ range }) => range);
   }
 
   /** The routing that the kernel has. */
@@ -162,24 +144,22 @@ export class NodeRoutes {
 
   /** True if a route leads containers of this node to the address. */
   leadsTo(ip: Ip): boolean {
-    const used = this.#usedNetworks();
-    return this.#involvements.some(
+    const used = this.#followed.usedNetworks();
+    return this.#followed.involvements.some(
       ({ route, networks }) => cidrContains(route.range, ip) && networks.some(({ name }) => used.has(name)),
     );
   }
 
   /** `source` is undefined for the host itself. */
   routeOf(source: Ip | undefined, destination: Ip): RouteOf | undefined {
-    return routeOf(source, destination, {
-      records: this.#records,
-      routing: this.#routing,
-      states: this.#states(),
-    });
+    const { records } = this.#followed;
+    return routeOf(source, destination, { records, routing: this.#routing, states: this.#gateways.states() });
   }
 
   extend(state: NodeDesired, { isMember }: NodeFacts): NodeDesired {
-    this.#isMember = isMember;
-    if (this.#follow()) this.#hostReader.request();
+    this.#followed.isMember = isMember;
+    this.#followed.endpoints = state.endpoints;
+    if (this.#follow()) this.#reads.request();
     this.#plan();
     if (!this.#desired) return state;
     return { ...withRoutedRanges(state, this.#desired.routing.routes), extension: this.#desired };
@@ -196,229 +176,136 @@ export class NodeRoutes {
 
   /** Resolves when the kernel has the routes of the endpoint's network, so that its first packet takes them. */
   async admit({ addresses }: EndpointSpec): Promise<void> {
-    const { dataplane } = this.#sources;
-    const isOwn = ({ cidr }: { readonly cidr: Cidr }) => addresses.some((ip) => cidrContains(cidr, ip));
-    const named = new Set(this.#records.flatMap(({ networks }) => networks.map(({ name }) => name)));
-    const network = dataplane.view.networks
-      .values()
-      .find(({ name, pools }) => named.has(name) && pools.some(isOwn));
-    if (!network) return;
-    if (!this.#usedNetworks().has(network.name)) {
-      this.#expected.add(network.name);
-      this.#view = undefined;
-      dataplane.apply();
-    }
+    const { dataplane, clock } = this.#sources;
+    if (!this.#followed.expect(addresses)) return;
+    const untilMs = clock.monotonicMs() + routeLimits.choiceWaitMs;
+    while (this.#isChoosing() && clock.monotonicMs() < untilMs && !this.#ending.signal.aborted)
+      await pause(clock, routeLimits.gatewayRoundMs / 10, this.#ending.signal);
+    this.#release(() => true);
     if (this.#applied !== this.#desired) await dataplane.reconciler.settled();
   }
 
+  attached(endpoint: AttachedEndpoint, engine: HandoverFacts["engine"]): Promise<AttachedEndpoint> {
+    const routes = this.#desired?.routing.routes ?? [];
+    return withHandoverRanges(endpoint, { routes, endpoints: this.#followed.endpoints, engine });
+  }
+
   async pending(): Promise<string | undefined> {
-    await this.#hostReader.caughtUp();
+    await this.#reads.caughtUp();
     await this.#sources.dataplane.reconciler.settled();
-    this.#finisher.request();
-    await this.#finisher.caughtUp();
-    const isDone = this.#applied === this.#desired && !this.#routing?.retired.length;
+    for (const runner of [this.#tasks.reviewer, this.#finisher]) {
+      runner.request();
+      await runner.caughtUp();
+    }
+    const isDone = this.#applied === this.#desired && !this.#routing?.retired.length && !this.#isChoosing();
     return isDone ? undefined : "its routes to outside ranges";
   }
 
-  #states(): RouteState[] {
-    return this.#involvements.map((involvement) => {
-      const { route, gateways } = involvement;
-      const way = gateways.includes(this.#self) ? this.#exits.wayTo(route.range) : undefined;
-      // A node without a lease reaches no other, and says so in another row.
-      const silent = this.#isMember ? (this.#probes.choices.get(route.range)?.failed ?? []) : [];
-      const hasFailed = (name: string) =>
-        !gateways.includes(name) ||
-        silent.includes(name) ||
-        (name === this.#self && way?.problem !== undefined);
-      return { route, gateway: this.#gatewayOf(involvement), failed: route.via.filter(hasFailed), way };
-    });
-  }
-
   status(): ComponentStatus[] {
-    const { view } = this.#sources.dataplane;
-    const ignored = this.#records.flatMap((route) => {
-      const pool = overlappedPool(route, view);
+    const { self, records } = this.#followed;
+    const ignored = records.flatMap((route) => {
+      const pool = overlappedPool(route, this.#sources.dataplane.view);
       return pool ? [[route.range, pool] as const] : [];
     });
-    return routesRow({
-      self: this.#self,
-      routes: this.#states(),
-      ignored,
-      probeProblem: this.#probes.problem,
-    });
+    const taken = [...this.#taken, ...this.#tasks.flows.diverted].filter(({ facts }) =>
+      this.#routing?.routes.some(({ range }) => range === facts.range),
+    );
+    const probeProblem = this.#gateways.probes.problem;
+    return routesRow({ self, routes: this.#gateways.states(), ignored, probeProblem, taken });
   }
 
   report(): { readonly routes?: RoutesShare } {
-    const states = this.#states();
-    const exits = states.flatMap(({ route: { range, changedAtMs }, way }): RoutesShare["exits"] => {
-      const routeIn = (extension?: RoutingExtension) =>
-        extension?.routing.routes.find((each) => each.range === range);
-      if (!way || !isDeepStrictEqual(routeIn(this.#applied), routeIn(this.#desired))) return [];
-      if (way.problem !== undefined) return [{ range, changedAtMs, problem: way.problem }];
-      const { link, source, isDefaultRoute, parts } = way;
-      const furtherSources = [...new Set(parts.flatMap((part) => part.source ?? []))].filter(
-        (each) => each !== source,
-      );
-      const isBlocked = routeIn(this.#applied)?.isBlocked;
-      return [{ range, changedAtMs, link, source, isDefaultRoute, furtherSources, isBlocked }];
-    });
-    const unserved = states.filter(isUnserved).map(({ route }) => route.range);
-    return states.length > 0 ? { routes: { exits, unserved } } : {};
+    const states = this.#gateways.states();
+    return states.length > 0 ? { routes: routesShare(states, this.#routing, this.#desired?.routing) } : {};
   }
 
   tenantProblems(): OwnedProblem[] {
-    const used = this.#usedNetworks();
-    const unserved = new Set(
-      this.#states()
-        .filter(isUnserved)
-        .map(({ route }) => route),
-    );
-    return this.#involvements.flatMap(({ route, networks }) =>
-      networks
-        .filter(({ name }) => unserved.has(route) && used.has(name))
-        .map((network) => ({
-          tenant: tenantOfNetwork(network),
-          code: "route-without-gateway",
-          entry: route.range,
-        })),
+    return tenantProblemsOf(
+      this.#gateways.states(),
+      this.#followed.involvements,
+      this.#followed.usedNetworks(),
     );
   }
 
   hostUses(): Partial<HostUses> {
-    const routeExits = (this.#routing?.routes ?? []).flatMap(({ range, pools }) => {
-      const way = this.#exits.wayTo(range);
-      const client = pools[0] ?? transitRanges[cidrFamily(range)];
-      if (!way || way.problem !== undefined || way.link === "lo") return [];
-      const links = new Set([way.link, ...way.parts.map(({ link }) => link)]);
-      return [...links].map((link) => ({ range, link, client }));
-    });
-    return routeExits.length > 0 ? { routeExits } : {};
+    return hostUsesOf(this.#routing, this.#reader.exits);
   }
 
   exitsBlocked(ranges: readonly Cidr[]): void {
-    if (isDeepStrictEqual(ranges, this.#blocked)) return;
-    this.#blocked = ranges;
-    this.#changed();
+    if (this.#tasks.flows.suspect(ranges)) this.#tasks.reviewer.request();
   }
 
   async close(): Promise<void> {
     this.#ending.abort();
-    for (const runner of [this.#rounds, this.#hostReader, this.#finisher]) await runner.close();
-    this.#probes.close();
+    for (const each of [this.#rounds, this.#reads, this.#finisher, this.#tasks]) await each.close();
+    this.#gateways.probes.close();
+  }
+
+  #isChoosing(): boolean {
+    const { probes } = this.#gateways;
+    return this.#held.size > 0 || this.#followed.involvements.some(({ route }) => probes.isDue(route.range));
   }
 
   /** Reads a new view, and returns true if the routes of this node have changed. */
   #follow(): boolean {
-    const { dataplane, connection } = this.#sources;
-    const { view } = dataplane;
-    if (view === this.#view) return false;
-    this.#view = view;
-    this.#records = readRoutes(connection.fabric.items.get(routesKey));
-    this.#transit = transitAddresses(view.nodes.values());
-    const before = this.#involvements.map(({ route }) => route);
-    this.#involvements = involvementsOf(this.#self, this.#records, view, this.#usedNetworks());
-    for (const { network } of view.prefixes.get(this.#self) ?? []) this.#expected.delete(network);
-    this.#probes.follow(
-      this.#involvements.map(({ route, gateways }) => [
-        route.range,
-        gateways.filter((name) => name !== this.#self),
-      ]),
+    const change = this.#followed.follow();
+    if (change === "nothing") return false;
+    this.#gateways.follow();
+    const known = this.#former.map(({ range }) => range);
+    this.#held = new Map(
+      this.#followed.involvements
+        .map(({ route: { range } }) => [range, this.#held.get(range) ?? rangeWithout(range, known)] as const)
+        .filter(([, parts]) => parts.length > 0),
     );
-    return !isDeepStrictEqual(
-      before,
-      this.#involvements.map(({ route }) => route),
-    );
-  }
-
-  #usedNetworks(): ReadonlySet<string> {
-    const blocks = this.#sources.dataplane.view.prefixes.get(this.#self) ?? [];
-    return new Set([...blocks.map(({ network }) => network), ...this.#expected]);
+    return change === "routes";
   }
 
   /** Returns true if the desired routing has changed. */
   #plan(): boolean {
     const { dataplane, wireguard } = this.#sources;
-    const { view } = dataplane;
-    const captured = this.#involvements.filter(({ capturesHost }) => capturesHost);
-    const needs = {
-      view,
-      subnets: this.#host.subnets,
-      servers: [
-        ...this.#servers,
-        ...(captured.length > 0 && this.#needsNameServers() ? this.#nameServers : []),
-      ],
-      paths: captured.length > 0 ? wireguard.paths : [],
-    };
-    const isInRange = (cidr: Cidr) => captured.some(({ route }) => cidrOverlaps(route.range, cidr));
+    const { self, transit, involvements, isMember } = this.#followed;
     const routing = planRouting({
-      self: this.#self,
-      view,
-      transit: this.#transit,
-      involvements: this.#involvements,
+      self,
+      view: dataplane.view,
+      transit,
+      involvements,
       former: this.#former,
-      uncaptured: captured.length > 0 ? uncapturedRanges(needs).filter(isInRange) : [],
-      isOneSite: this.#isMember && !wireguard.spansNetworks,
-      blocked: this.#blocked,
-      host: this.#host,
-      wayTo: (range) => this.#exits.wayTo(range),
-      gatewayOf: (involvement) => this.#gatewayOf(involvement),
+      uncaptured: this.#reader.uncaptured(() => this.#gateways.states()),
+      isOneSite: isMember && !wireguard.spansNetworks,
+      blocked: this.#tasks.flows.blocked,
+      host: this.#reader.host,
+      held: this.#held,
+      wayTo: (range) => this.#reader.exits.wayTo(range),
+      gatewayOf: (involvement) => this.#gateways.gatewayOf(involvement),
     });
     if (isDeepStrictEqual(routing, this.#desired?.routing)) return false;
     const { routes = [], retired = [] } = routing ?? {};
     this.#former = [...retired, ...routes.map(({ range, pools }) => ({ range, pools }))];
     this.#desired = routing && {
       routing,
-      ranges: routing.routes.flatMap(({ range, role }) => (role === "exit" ? [] : range)),
+      ranges: routing.routes.filter(usesTunnel).map(({ range }) => range),
       entries: (desired, carry) => kernelEntries(routing, desired, carry),
       table: (objects) => withRouteRules(routing, objects),
     };
     return true;
   }
 
-  /** Only a server can renew the lease or name other gateways, so the lookup of its name must not wait for a gateway. */
-  #needsNameServers(): boolean {
-    const { connection } = this.#sources;
-    const isName = (server: string) => !isSocket(server) && !isIp(splitHostPort(server).host);
-    if (connection.client.state.connected || !connection.fabricServers().some(isName)) return false;
-    const hasNameServer = ({ route }: RouteState) =>
-      this.#nameServers.some((ip) => cidrContains(route.range, ip));
-    return !this.#isMember || this.#states().filter(hasNameServer).some(isUnserved);
+  #changed(): void {
+    if (this.#plan()) this.#sources.dataplane.apply();
+    this.#sources.connection.reportChanged();
   }
 
-  /** The gateway's agent answers the probes of the mesh, so only an answer through VXLAN shows that WireGuard is at fault. */
-  #lacksWireguard(range: Cidr, gateway: string): boolean {
-    const { wireguard, clock } = this.#sources;
-    const path = wireguard.pathTo(gateway);
-    if (path?.wireguard.way !== "silent" || path.way === "silent") return false;
-    const { history, sinceMs } = path.wireguard;
-    if (history.length === 0 && clock.wallMs() - sinceMs < routeLimits.firstHandshakeMs) return false;
-    const used = this.#usedNetworks();
-    const { networks = [], isRelay } = this.#involvements.find(({ route }) => route.range === range) ?? {};
-    return networks.some((network) => (isRelay || used.has(network.name)) && backendOf(network)?.encrypts);
-  }
-
-  /** A gateway without an exit uses only another that answers, so two of them never send a packet in a circle. */
-  #gatewayOf({ route: { range }, gateways, isRelay }: Involvement): string | undefined {
-    const choice = this.#probes.choices.get(range);
-    if (!gateways.includes(this.#self)) return choice?.chosen;
-    const way = this.#exits.wayTo(range);
-    // The clients behind a relay cannot pass it over, so it does that for them.
-    const yields = isRelay && this.#blocked.includes(range) && choice?.isSound;
-    if (way && way.problem === undefined && !yields) return this.#self;
-    return choice?.isConfirmed ? choice.chosen : undefined;
-  }
-
-  async #round(): Promise<void> {
-    const own = this.#routing?.own[4];
-    if (!own) return this.#probes.close();
+  #round(): void {
+    if (!this.#routing) {
+      this.#gateways.probes.close();
+      return;
+    }
     this.#rounds.requestIn(routeLimits.gatewayRoundMs);
-    const before = this.#states();
-    this.#probes.round(
-      own,
-      (gateway) => this.#transit.get(gateway)?.[4],
-      (range, gateway) => this.#lacksWireguard(range, gateway),
-    );
-    const after = this.#states();
+    const before = this.#gateways.states();
+    this.#tasks.follow(this.#gateways.round());
+    const isUnsaved = !isDeepStrictEqual(this.#gateways.chosen, this.#memory.chosen);
+    if (this.#held.size > 0 || isUnsaved) this.#finisher.requestIn(0);
+    const after = this.#gateways.states();
     for (const [index, { route, gateway }] of after.entries())
       if (gateway !== before[index]?.gateway)
         this.#sources.log.warn(
@@ -426,32 +313,21 @@ export class NodeRoutes {
           "the gateway of a route changed",
         );
     // A WireGuard endpoint moves without notice.
-    const mayDiffer =
-      !isDeepStrictEqual(before, after) || this.#involvements.some(({ capturesHost }) => capturesHost);
-    if (mayDiffer) this.#changed();
+    if (!isDeepStrictEqual(before, after) || this.#followed.capturesHost) this.#changed();
   }
 
   async #readHost(): Promise<void> {
-    const served = this.#involvements
-      .filter(({ gateways }) => gateways.includes(this.#self))
-      .map(({ route }) => route);
-    this.#host = await readHostWays(
-      this.#sources.kernel,
-      served.map(({ range }) => range),
-    );
-    this.#exits.follow(served, this.#host.ways);
-    if (this.#involvements.some(({ capturesHost }) => capturesHost)) {
-      this.#nameServers = hostNameServers();
-      this.#servers = await this.#serverAddresses.current();
-    }
-    if (this.#involvements.length > 0) this.#hostReader.requestIn(routeLimits.hostReadMs);
+    const { ways } = this.#reader.host;
+    await this.#reader.read();
+    if (this.#followed.involvements.length > 0) this.#reads.requestIn(routeLimits.hostReadMs);
+    if (!isDeepStrictEqual(ways, this.#reader.host.ways)) this.#tasks.reviewer.requestIn(0);
     if (this.#applied || this.#desired) this.#changed();
     this.#finisher.requestIn(0);
-  }
-
-  #changed(): void {
-    if (this.#plan()) this.#sources.dataplane.apply();
-    this.#sources.connection.reportChanged();
+    // A change of the kernel's routes causes another read, so a result from the middle of a pass is left out.
+    const applied = this.#applied;
+    if (!applied || applied !== this.#desired) return;
+    const taken = await this.#reader.findTaken(applied.routing);
+    if (applied === this.#desired) this.#taken = taken;
   }
 
   /** Takes the steps that must follow a pass of the reconciler. */
@@ -463,9 +339,29 @@ export class NodeRoutes {
     if (applied !== this.#desired) return;
     this.#carry(applied?.routing);
     connection.reportChanged();
-    if (applied) await this.#endStaleFlows(applied.routing);
+    if (applied) this.#tasks.reviewer.start(0);
+    try {
+      if (applied) await this.#sweep(applied);
+    } finally {
+      // A kernel that cannot list its flows must get the route too.
+      if (applied === this.#desired) this.#release((range) => !this.#gateways.probes.isDue(range));
+    }
     if (applied?.routing.retired.length) await this.#forgetRetired(applied);
     await this.#remember();
+  }
+
+  async #settled(): Promise<boolean> {
+    await this.#sources.dataplane.reconciler.settled();
+    await this.#finisher.settled();
+    await this.#sources.wireguard.settled();
+    return this.#applied === this.#desired;
+  }
+
+  #release(isReady: (range: Cidr) => boolean): void {
+    const held = [...this.#held].filter(([range]) => !isReady(range));
+    if (held.length === this.#held.size) return;
+    this.#held = new Map(held);
+    this.#changed();
   }
 
   async #forgetRetired(applied: RoutingExtension): Promise<void> {
@@ -482,27 +378,28 @@ export class NodeRoutes {
     this.#sources.wireguard.carry({ prefixes: meshPrefixes(routing), wanted: gateways });
   }
 
-  async #endStaleFlows(routing: Routing): Promise<void> {
-    const { kernel, dataplane, clock } = this.#sources;
+  async #sweep(applied: RoutingExtension): Promise<void> {
+    const { routing } = applied;
     const translations = [
       routing.own,
       routing.retired,
-      routing.routes.map((route) => ({ ...route, gateway: "", isBlocked: false })),
+      routing.routes.map((route) => ({ ...route, gateway: route.gateway !== undefined, isBlocked: false })),
     ];
     if (isDeepStrictEqual(translations, this.#swept)) return;
-    const blocks = (dataplane.view.prefixes.get(this.#self) ?? []).map(({ cidr }) => cidr);
-    await kernel.deleteFlows((flow) =>
-      isStaleFlow(flow, routing, { hostAddresses: this.#host.addresses, blocks }),
-    );
-    this.#swept = translations;
-    this.#sweptAtMs = clock.monotonicMs();
+    const isCurrent = () => applied === this.#desired;
+    await this.#tasks.flows.sweep(routing, isCurrent);
+    this.#swept = isCurrent() ? translations : undefined;
+    this.#sweptAtMs = this.#sources.clock.monotonicMs();
   }
 
   async #remember(): Promise<void> {
-    const chosen = [...this.#probes.choices].flatMap(([range, { chosen: gateway }]) =>
-      gateway ? [[range, gateway] as const] : [],
-    );
-    const memory = { chosen, specific: this.#exits.specific, former: this.#former };
+    const memory = {
+      chosen: this.#gateways.chosen,
+      namesSelf: true,
+      passing: this.#tasks.flows.passing,
+      specific: this.#reader.exits.specific,
+      former: this.#former,
+    } as const;
     if (isDeepStrictEqual(memory, this.#memory)) return;
     await writeJson(this.#sources.journal, memoryKey, memory);
     this.#memory = memory;

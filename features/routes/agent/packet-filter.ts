@@ -7,6 +7,7 @@
  * - `routes_forward` lets an admitted packet leave only into a tunnel, or on a gateway only masqueraded.
  * - `routes_nat` precedes all other source NAT, Docker's included.
  * - `routes_marks` and `routes_output` set the mark of kernel-entries.ts.
+ * - A flow that begins on the node's own way gets `ownWayMark`, so that it keeps that way when the route admits its client later.
  *
  * Cost: two more base chains that every packet of a tunnel meets, and about five set lookups per forwarded packet.
  */
@@ -22,12 +23,23 @@ import {
   vxlanDevice,
   wireguardPrefix,
 } from "../../../overlay/index.ts";
+import { routeLimits } from "../limits.ts";
 import { transitRanges } from "../transit-addresses.ts";
-import { blockedOffset, gatewayLogGroup, gatewayProbePorts, probeSequence, replyMark } from "./marks.ts";
+import {
+  blockedOffset,
+  gatewayLogGroup,
+  gatewayProbePorts,
+  inUseOffset,
+  ownWayMark,
+  probeSequence,
+  probeWindows,
+  promptSequences,
+  replyMark,
+} from "./marks.ts";
 import type { NodeRoute, Routing } from "./routing.ts";
 
 const { addMark, addressSet, branch, chain, cidrElement, dialled, drop, field, link, match } = nftSyntax;
-const { opensConnection, pass, plainChain, protocols, rule, tunnelLinks } = nftSyntax;
+const { opensConnection, pass, place, plainChain, protocols, rule, tunnelLinks } = nftSyntax;
 
 export const arrivalChain = "routes_arrival";
 /** Between conntrack and destination NAT, after destination NAT, and before source NAT. */
@@ -51,6 +63,17 @@ const inTransit = (side: Side) => match("==", field("ip", side), cidrElement(tra
 const tcp = (name: string, value: number) => match("==", field("tcp", name), value);
 const isProbe = [tcp("sport", gatewayProbePorts.sourcePort), tcp("dport", gatewayProbePorts.port)];
 const isAnswer = [tcp("sport", gatewayProbePorts.port), tcp("dport", gatewayProbePorts.sourcePort)];
+const isPrompt = (sequence: number) => [
+  tcp("sequence", sequence),
+  match("in", field("tcp", "flags"), "syn"),
+  tcp("window", 0),
+];
+/** conntrack has missed the handshake of this connection. */
+const isPickedUp = [isNew, match("in", field("tcp", "flags"), "ack")];
+const flowMark = { ct: { key: "mark" } };
+const hasOwnWay = match("==", { "&": [flowMark, ownWayMark] }, ownWayMark);
+const keepOwnWay = { mangle: { key: flowMark, value: { "|": [flowMark, ownWayMark] } } };
+const reset = { reject: { type: "tcp reset" } };
 /** Nodes prove their direct paths with packets between their underlay addresses, which a range may contain. */
 const isGreeting = [
   fromVxlan,
@@ -91,7 +114,9 @@ export function withRouteRules(routing: Routing, table: readonly NftObject[]): N
     ...natRules(routing, used),
     ...hostRules(used),
     rule(foreignSourceChain, inTransit("saddr"), inTransit("daddr"), ...isProbe, pass),
-    rule("probes_output", ...isProbe, { notrack: null }),
+    ...[isProbe, isPrompt(promptSequences.toClient)].map((each) =>
+      rule("probes_output", ...each, { notrack: null }),
+    ),
     ...used.flatMap(exceptions),
   ];
   // A rule for a chain of the node goes to its start. Such a chain is absent where it would refuse nothing.
@@ -175,7 +200,9 @@ function arrivalRules(routing: Routing, used: readonly Terms[], chains: Readonly
       rule(admission, fromVxlan, inSet("saddr", "encrypted"), ...refuse("unencrypted")),
       ...routes
         .filter(({ role }) => role !== "client")
-        .map((route) => rule(admission, ...admittedBy(route), pass)),
+        .map((route) =>
+          rule(admission, ...admittedBy(route), ...(isDetoured(route) ? [addMark(replyMark)] : []), pass),
+        ),
     ]),
     rule(admission, ...refuse("route")),
   ];
@@ -189,7 +216,7 @@ function inboundRefusals(name: string, terms: Terms): NftObject[] {
   const fromRange = terms.inSet("saddr", "routes_ranges");
   return [
     [link("iifname", "==", wireguard), fromRange],
-    [fromRange, isNew, match("in", field("tcp", "flags"), "ack")],
+    [fromRange, ...isPickedUp],
     ...terms.retired.map(({ range, pool }) => [terms.inRange("saddr", range), terms.inRange("daddr", pool)]),
   ].map((matches) => rule(name, ...matches, ...refuse("route-inbound")));
 }
@@ -198,20 +225,40 @@ function inboundRefusals(name: string, terms: Terms): NftObject[] {
 function probeRules(inChain: string, routing: Routing): NftObject[] {
   const { own, routes } = routing;
   const toSelf = match("==", field("ip", "daddr"), own[4]);
-  const exits = routes.filter(({ role }) => role === "exit");
   return branch(inChain, [inTransit("daddr"), inTransit("saddr")], "routes_probes", (target) => [
-    ...exits.map(({ range, isBlocked }) => {
-      const sequence = probeSequence(range);
-      const warning = { mangle: { key: field("tcp", "sequence"), value: sequence + blockedOffset } };
-      return rule(target, toSelf, ...isProbe, tcp("sequence", sequence), ...(isBlocked ? [warning] : []), {
-        reject: { type: "tcp reset" },
-      });
-    }),
+    ...routes.flatMap((route) => ownAnswers(target, route, toSelf, ...isProbe)),
     rule(target, toSelf, ...isAnswer, { log: { group: gatewayLogGroup } }),
     rule(target, toSelf, drop),
     ...relayedAnswers(target, routing),
     ...(routes.length > 0 ? [isProbe, isAnswer] : []).map((each) => rule(target, ...each, nftSyntax.accept)),
   ]);
+}
+
+/** The probes of the gateway's clients keep an element in a set, from which it tells other nodes that it is in use. */
+function ownAnswers(name: string, route: NodeRoute, ...isOwnProbe: readonly NftObject[]): NftObject[] {
+  if (!route.answer) return [];
+  const sequence = probeSequence(route.range);
+  const probe = (offset: number) => [...isOwnProbe, tcp("sequence", sequence + offset)];
+  const warning = { mangle: { key: field("tcp", "sequence"), value: sequence + blockedOffset } };
+  const used = `${clientsSet(route)}used`;
+  const key = { meta: { key: "protocol" } };
+  return [
+    {
+      set: {
+        ...place,
+        name: used,
+        type: "ether_type",
+        size: 4,
+        flags: ["timeout"],
+        timeout: routeLimits.inUseSeconds,
+      },
+    },
+    rule(name, ...probe(0), tcp("window", probeWindows.used), {
+      set: { op: "update", elem: key, set: `@${used}` },
+    }),
+    rule(name, ...probe(inUseOffset), match("==", key, `@${used}`), reset),
+    rule(name, ...probe(0), ...(route.answer === "impaired" ? [warning] : []), reset),
+  ];
 }
 
 /**
@@ -308,6 +355,11 @@ function forwardRules(used: readonly Terms[]): NftObject[] {
     ]),
     ...used.flatMap(({ inSet, inRange, routes, retired, admittedBy }) => [
       rule("forward", inSet("daddr", "routes_ranges"), { jump: { target: name } }),
+      ...routes
+        .filter(isDetoured)
+        .map((route) =>
+          rule(name, toTunnel, fromContainer, ...admittedBy(route), { goto: { target: sending } }),
+        ),
       // When a link goes down, the default route takes over before the agent can know.
       ...routes.flatMap((route) => {
         const { ranges = [], links = [] } = route.guard ?? {};
@@ -322,6 +374,10 @@ function forwardRules(used: readonly Terms[]): NftObject[] {
           ),
         );
       }),
+      rule(name, fromContainer, hasOwnWay, inSet("daddr", "routes_ranges"), pass),
+      ...routes.flatMap(({ held }) =>
+        held.map((part) => rule(name, fromContainer, inRange("daddr", part), pass)),
+      ),
       ...routes.map((route) =>
         rule(name, ...admittedBy(route), { goto: { target: route.role === "exit" ? leaving : sending } }),
       ),
@@ -337,7 +393,11 @@ function forwardRules(used: readonly Terms[]): NftObject[] {
     // NAT skips invalid packets, and the flows that began without it. Only a first packet has yet to meet it.
     rule(leaving, hasStatus("snat"), pass),
     rule(leaving, hasStatus("confirmed"), ...refuse("route-exit")),
-    ...[fromContainer, fromTunnel].map((each) => rule(leaving, each, isNew, pass)),
+    // The connection began on another way, and a firewall before its server may drop the segment without an answer.
+    ...[fromContainer, fromTunnel].flatMap((each) => [
+      rule(leaving, each, ...isPickedUp, reset),
+      rule(leaving, each, isNew, pass),
+    ]),
     rule(leaving, ...refuse("route-exit")),
     ...branch("opening", [notFromTunnel], "routes_outside", (target) => [
       ...transitRefusals(target),
@@ -383,7 +443,10 @@ function errorRules({ family, ip, routes }: Terms): NftObject[] {
 /** The chain `sources` follows destination NAT, so a reply has its client's address there. */
 function markRules(used: readonly Terms[]): NftObject[] {
   const toOtherNode = match("!=", { fib: { result: "oifname", flags: ["daddr"] } }, `${hostPrefix}*`);
-  return branch("sources", [isReply], "routes_marks", (name) =>
+  const ofOwnWay = branch("sources", [hasOwnWay], "routes_own_way", (name) =>
+    used.map(({ inSet }) => rule(name, fromContainer, inSet("daddr", "routes_ranges"), addMark(replyMark))),
+  );
+  const ofReplies = branch("sources", [isReply], "routes_marks", (name) =>
     used.flatMap(({ inSet, inRange, routes }) => [
       rule(name, inSet("daddr", "routes_ranges"), inSet("saddr", "pools"), addMark(replyMark)),
       ...routes
@@ -400,6 +463,7 @@ function markRules(used: readonly Terms[]): NftObject[] {
         ),
     ]),
   );
+  return [...ofOwnWay, ...ofReplies];
 }
 
 /** Returns the statement of source NAT with these ports and flags. */
@@ -463,15 +527,14 @@ function natRules({ own }: Routing, used: readonly Terms[]): NftObject[] {
               ),
           ),
           rule(name, ...admittedBy(route), toMasquerade),
-          // The gateway's other containers share its address, and must not pass for its root either.
-          rule(
-            name,
-            inRange("daddr", route.range),
-            fromContainer,
-            inSet("saddr", "masquerade"),
-            toMasquerade,
-          ),
         ]),
+      rule(name, inSet("daddr", "routes_ranges"), keepOwnWay),
+      // The gateway's other containers share its address, and must not pass for its root either.
+      ...routes
+        .filter(({ role }) => role === "exit")
+        .map(({ range }) =>
+          rule(name, inRange("daddr", range), fromContainer, inSet("saddr", "masquerade"), toMasquerade),
+        ),
     ]),
   ];
 }
@@ -483,12 +546,17 @@ function hostRules(used: readonly Terms[]): NftObject[] {
   const capturing = used.filter(({ routes }) => routes.some(({ captured }) => captured.length > 0));
   return [
     chain(output, "route", "output", priorities.output),
+    rule(output, ...isPrompt(promptSequences.toServer), keepOwnWay),
     ...used.flatMap(({ inSet }) => [
-      rule(output, inSet("daddr", "routes_captured"), isReply, addMark(replyMark)),
+      ...[isReply, hasOwnWay].map((each) =>
+        rule(output, inSet("daddr", "routes_captured"), each, addMark(replyMark)),
+      ),
       rule(output, inSet("daddr", "routes_captured"), pass),
       rule(output, inSet("daddr", "routes_ranges"), inSet("saddr", "pools"), addMark(replyMark)),
     ]),
-    ...(capturing.length > 0 ? [chain(leaving, "filter", "postrouting", priorities.leaving)] : []),
+    ...(capturing.length > 0
+      ? [chain(leaving, "filter", "postrouting", priorities.leaving), rule(leaving, hasOwnWay, pass)]
+      : []),
     ...capturing.map(({ inSet }) =>
       rule(
         leaving,
@@ -500,6 +568,11 @@ function hostRules(used: readonly Terms[]): NftObject[] {
       ),
     ),
   ];
+}
+
+/** True on an exit whose own containers use another gateway. */
+function isDetoured({ role, gateway }: NodeRoute): boolean {
+  return role === "exit" && gateway !== undefined;
 }
 
 function guardedRanges({ routes, retired }: Routing): Cidr[] {

@@ -8,6 +8,7 @@ import {
   readJson,
 } from "../../../daemon/agent/index.ts";
 import { routesKey } from "../../../registry/index.ts";
+import { enginePart } from "../../docker/engine-part.ts";
 import { wireguardPart } from "../../wireguard/part.ts";
 import { type Memory, memoryKey } from "./memory.ts";
 import type { NodeRoutes } from "./node-routes.ts";
@@ -17,6 +18,7 @@ export const routesPart = agentPart({
   needs: {
     node: nodePart,
     journal: journalPart,
+    engine: enginePart,
     connection: connectionPart,
     dataplane: dataplanePart,
     wireguard: wireguardPart,
@@ -50,6 +52,7 @@ export const routesPart = agentPart({
       desired: (state, node) => routes?.extend(state, node) ?? state,
       applied: (state, isRulesetReplaced) => routes?.applied(state, isRulesetReplaced),
       admit: async (endpoint) => load()?.then(() => routes?.admit(endpoint)),
+      attached: async (endpoint) => routes?.attached(endpoint, needs.engine) ?? endpoint,
       pending: async () => load()?.then(() => routes?.pending()),
       report: () => routes?.report() ?? {},
       hostUses: () => routes?.hostUses() ?? {},

@@ -2,7 +2,7 @@
 import { type Cidr, cidrContains, type Ip } from "../../../base/addr/index.ts";
 import type { RouteRecord } from "../route.ts";
 import { isUnserved, type RouteState } from "./routes-row.ts";
-import type { Routing } from "./routing.ts";
+import { type Routing, usesTunnel } from "./routing.ts";
 
 export type RouteOf = { readonly range: Cidr } & (
   | { readonly kind: "not admitted"; readonly gateway?: undefined }
@@ -32,6 +32,6 @@ export function routeOf(source: Ip | undefined, destination: Ip, facts: RouteFac
     : route?.captured.some((part) => cidrContains(part, destination));
   if (!route || !state || !isAdmitted)
     return source || !record.nodes ? { range, kind: "not admitted" } : undefined;
-  const kind = route.role === "exit" ? "exit" : "tunnel";
+  const kind = usesTunnel(route) ? "tunnel" : "exit";
   return { range, kind, gateway: state.gateway, isUnserved: isUnserved(state) };
 }

@@ -24,13 +24,14 @@ export interface RowFacts {
   /** The routes that overlap a pool. */
   readonly ignored: readonly (readonly [range: Cidr, pool: Cidr])[];
   readonly probeProblem: Fault | undefined;
+  readonly taken: readonly Problem[];
 }
 
 export function isUnserved({ route, failed }: RouteState): boolean {
   return failed.length === route.via.length;
 }
 
-export function routesRow({ self, routes, ignored, probeProblem }: RowFacts): ComponentStatus[] {
+export function routesRow({ self, routes, ignored, probeProblem, taken }: RowFacts): ComponentStatus[] {
   if (routes.length + ignored.length === 0) return [];
   const problems = [
     ...ignored.map(
@@ -38,6 +39,7 @@ export function routesRow({ self, routes, ignored, probeProblem }: RowFacts): Co
     ),
     ...(probeProblem ? [unprobed(probeProblem)] : []),
     ...routes.flatMap((state) => [...exitProblems(self, state), ...gatewayProblems(state)]),
+    ...taken,
   ];
   const ways = routes.map(
     ({ route, gateway }) => `${route.range} via ${gateway === self ? "this node" : gateway}`,

@@ -26,23 +26,29 @@ export interface Involvement {
   /** The nodes of `via` that can be gateways, in order. */
   readonly gateways: readonly string[];
   readonly isRelay: boolean;
-  /** The host's own packets take the route. A gateway never sends its own through another one. */
+  /** The host's own packets take the route. On a gateway, they do so only while its containers use another one. */
   readonly capturesHost: boolean;
 }
 
 export interface NodeRoute {
   readonly range: Cidr;
-  /** `exit`: a gateway that reaches the range. One that does not is a client of the others. */
+  /** `exit`: the packets from the tunnels leave here. A gateway that does not reach the range is a client of the others. */
   readonly role: "exit" | "relay" | "client";
-  /** The gateway to which this node sends. Absent on an exit, and if there is none. */
+  /** The other node to which this one sends. An exit has one if its own containers began with that gateway. */
   readonly gateway?: string | undefined;
+  /** The route names this node as a gateway. */
+  readonly isGateway: boolean;
+  /** Present on a gateway that reaches the range. `impaired` sends its clients to a spare. */
+  readonly answer?: "sound" | "impaired" | undefined;
+  /** The parts of a new range to which this node's packets do not take the route yet. */
+  readonly held: readonly Cidr[];
   /** On an exit: the only links by which the packets may leave. Absent: any. */
   readonly guard?: ExitGuard | undefined;
   /** On an exit: the source addresses, if masquerading would choose others than the host's routes. */
   readonly translations: readonly WayPart[];
   /** On an exit: the bridges that the tunnels' packets may enter. Any other has guests, which the range covers only by chance. */
   readonly openBridges: readonly string[];
-  /** On a gateway: a firewall of the host seems to drop the packets, so its answers send the clients to a spare. */
+  /** On a gateway: a firewall of the host seems to drop the packets. */
   readonly isBlocked: boolean;
   readonly pools: readonly Cidr[];
   /** Those of `pools` that must use WireGuard. */
@@ -97,7 +103,8 @@ export interface RoutingInput {
   readonly blocked: readonly Cidr[];
   readonly host: Pick<HostWays, "addresses" | "bridges">;
   wayTo(range: Cidr): Way | undefined;
-  /** Returns this node's own name if it is an exit. */
+  readonly held: ReadonlyMap<Cidr, readonly Cidr[]>;
+  /** Returns this node's own name if it uses its own exit. */
   gatewayOf(involvement: Involvement): string | undefined;
 }
 
@@ -120,7 +127,7 @@ export function involvementsOf(
     const networks = admittedNetworks(route, view.networks.values()).filter(hasTunnels);
     const gateways = route.via.filter((name) => !whyLostGateway(route, name, view.nodes.get(name)));
     const isGateway = gateways.includes(self);
-    const capturesHost = route.nodes && tenant === undefined && !isGateway;
+    const capturesHost = route.nodes && tenant === undefined;
     const takesPart = isGateway || isRelay || capturesHost || networks.some(({ name }) => used.has(name));
     return takesPart ? [{ route, networks, gateways, isRelay, capturesHost }] : [];
   });
@@ -152,6 +159,11 @@ function publishingHost({ host, involvements }: RoutingInput): PublishingHost | 
   return { addresses: addresses.toSorted(), subnets: subnets.toSorted() };
 }
 
+/** True if the node's own containers reach the range through a tunnel, or not at all. */
+export function usesTunnel({ role, gateway }: NodeRoute): boolean {
+  return role !== "exit" || gateway !== undefined;
+}
+
 /** Returns the prefixes that WireGuard must send to each member, besides its blocks. */
 export function meshPrefixes(routing: Routing | undefined): ReadonlyMap<string, readonly Cidr[]> {
   const { partners = [], routes = [] } = routing ?? {};
@@ -161,29 +173,41 @@ export function meshPrefixes(routing: Routing | undefined): ReadonlyMap<string, 
 }
 
 function nodeRoute(involvement: Involvement, input: RoutingInput): NodeRoute {
-  const { route, networks, isRelay, capturesHost } = involvement;
+  const { route, networks, gateways, isRelay, capturesHost } = involvement;
   const { range } = route;
   const chosen = input.gatewayOf(involvement);
-  const role = chosen === input.self ? "exit" : isRelay ? "relay" : "client";
+  const isGateway = gateways.includes(input.self);
+  const found = isGateway ? input.wayTo(range) : undefined;
+  const hasExit = found !== undefined && found.problem === undefined;
+  // A relay cannot tell the packets for its own exit from those for another gateway.
+  const role = isRelay && chosen !== input.self ? "relay" : hasExit ? "exit" : "client";
+  const isBlocked = input.blocked.includes(range);
+  const held = input.held.get(range) ?? [];
+  const isImpaired = isBlocked || (role === "relay" && held.length === 0);
   const poolsOf = (some: readonly NetworkRecord[]) => some.flatMap((network) => poolsFor(range, network));
   const isOperators = (name: string) => input.view.nodes.get(name)?.fabric?.tenant === undefined;
   const hosts =
     route.nodes && role !== "client" ? [...input.transit].filter(([name]) => isOperators(name)) : [];
-  const way = role === "exit" ? input.wayTo(range) : undefined;
+  const way = role === "exit" ? found : undefined;
+  const gateway = chosen === input.self ? undefined : chosen;
+  const isCaptured = capturesHost && (!isGateway || gateway !== undefined);
   return {
     range,
     role,
-    gateway: role === "exit" ? undefined : chosen,
+    gateway,
+    isGateway,
+    answer: hasExit ? (isImpaired ? "impaired" : "sound") : undefined,
+    held,
     guard: way?.guard,
     translations: (way?.problem === undefined && way?.translations) || [],
     openBridges:
       way && way.problem === undefined ? [...new Set([way.link, ...input.host.bridges.toLans])] : [],
-    isBlocked: input.blocked.includes(range),
+    isBlocked,
     pools: poolsOf(networks),
     encrypted: poolsOf(networks.filter((network) => backendOf(network)?.encrypts)),
     directNetworks: networks.filter((network) => backendOf(network)?.usesSharedLinks).map(({ name }) => name),
     hosts: hosts.map(([, address]) => hostCidr(address[cidrFamily(range)])),
-    captured: capturesHost ? rangeWithout(range, input.uncaptured) : [],
+    captured: isCaptured ? rangeWithout(range, [...input.uncaptured, ...held]) : [],
   };
 }
 

@@ -11,7 +11,7 @@ const names = z.array(z.string().max(253)).max(routeLimits.admissionsMax);
 export const routeSpec = z
   .strictObject({
     range: z.string().max(64).describe("A range such as 10.0.5.0/24, or one address."),
-    via: names.describe("The gateway nodes, by preference."),
+    via: names.describe("The gateway nodes, in the order in which they are tried."),
     networks: names.exactOptional().describe("The networks whose containers reach the range."),
     nodes: z.boolean().exactOptional().describe("The hosts of the operator's nodes reach it too."),
   })

@@ -63,6 +63,7 @@ export function requiredFlows(
 ): readonly RequiredFlow[] {
   const flows = [
     ...([4, 6] as const).flatMap((family) => containerFlows(uses, family, uplink)),
+    ...routeClientFlows(uses),
     ...bridgeQueries(uses),
     ...(uses.engineDns ? hostNetworkDns() : []),
     ...(underlayLink === undefined ? [] : arrivingFlows(uses, underlayLink)),
@@ -72,10 +73,34 @@ export function requiredFlows(
   return [...flows, ...flows.flatMap(beforeRouting), ...serviceFlows(uses), ...routeFlows(uses)];
 }
 
+function tunnelsOf({ isVxlanClosed, wireguard }: HostUses): string[] {
+  return [...(isVxlanClosed ? [] : [vxlanDevice]), ...(wireguard ? [wireguard.link] : [])];
+}
+
+/** These flows name no `range`, because another gateway would not help. */
+function routeClientFlows(uses: HostUses): RequiredFlow[] {
+  return (uses.routeClients ?? []).flatMap(({ range, client, isRelayed }) => {
+    const purpose = `the route to ${range}`;
+    const sent = {
+      hook: "forward",
+      protocol: "tcp",
+      port,
+      from: cidrLast(client),
+      to: cidrLast(range),
+    } as const;
+    return tunnelsOf(uses).flatMap((outLink): RequiredFlow[] => [
+      { kind: "containers", purpose, packet: { ...sent, inLink: one, outLink } },
+      ...(isRelayed && outLink !== vxlanDevice
+        ? [{ kind: "tunnel", purpose, packet: { ...sent, inLink: outLink, outLink } } as const]
+        : []),
+    ]);
+  });
+}
+
 /** A gateway forwards from each tunnel to the ranges of its routes. */
-function routeFlows({ routeExits = [], isVxlanClosed, wireguard }: HostUses): RequiredFlow[] {
-  const tunnels = [...(isVxlanClosed ? [] : [vxlanDevice]), ...(wireguard ? [wireguard.link] : [])];
-  return routeExits.flatMap(({ range, link, client }) => {
+function routeFlows(uses: HostUses): RequiredFlow[] {
+  const tunnels = tunnelsOf(uses);
+  return (uses.routeExits ?? []).flatMap(({ range, link, client }) => {
     const from = cidrLast(client);
     const to = cidrLast(range);
     const flow = { purpose: `the route to ${range}`, range };

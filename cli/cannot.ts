@@ -9,7 +9,7 @@
 const verbs = `
   accept acknowledge acquire act add admit advertise agree allocate allow answer append apply ask attach
   balance bind build cancel change check claim clean close collect compare configure confirm connect continue
-  copy count create declare define delete deregister detach disable duplicate elect enable end enter exchange
+  copy count create declare define delete deregister detach disable divert duplicate elect enable end enter exchange
   expect expire explain export fence find finish fire follow forget forward found get give grant hand hold
   import inspect install invite join keep leave list listen load lock log look maintain make manage mark
   migrate modify mount move name notify open parse pass plan prepare print probe publish purge put query

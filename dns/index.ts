@@ -43,7 +43,7 @@ export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/mesos-direct
 export type { FabricServer, NamingCatalog, NamingScheme } from "./naming/naming-scheme.ts";
 export type { TtlPolicy } from "./naming/service-records.ts";
 export type { DnsServerOptions, ForwardOptions, TlsOptions } from "./options.ts";
-export type { DockerClient, Neighbours } from "./resolver/neighbours.ts";
+export type { BeforeDocker, DockerClient, LocalHolder, Neighbours, Rivals } from "./resolver/neighbours.ts";
 export { type AnswerListener, ignoreAnswer, type LookupGuard } from "./serve/lookup-guard.ts";
 export { type DnsServer, dnsServer } from "./server.ts";
 export type { DnsRecord } from "./wire/message.ts";

@@ -22,6 +22,7 @@ import { TcpListener } from "./listen/tcp.ts";
 import { UdpListener } from "./listen/udp.ts";
 import { Forwarders } from "./make-forwarder.ts";
 import { type DnsServerOptions, type SettledOptions, settleOptions } from "./options.ts";
+import type { BeforeDocker, ReservedName } from "./resolver/neighbours.ts";
 import type { ResolverOptions } from "./resolver/resolver.ts";
 import { Resolvers } from "./resolver/resolvers.ts";
 import { CookieJar } from "./serve/cookie.ts";
@@ -49,10 +50,10 @@ export interface DnsServer {
   /** Returns the answer to a question and the reason for it. Works without listening, too. @throws DNS_INVALID_NAME */
   explain(question: ExplainQuestion): Promise<Explanation>;
   /**
-   * Returns the reply to a UDP query for the name of a container, and undefined for any other query or a failure. Works
+   * Returns the reply to a UDP query that was meant for Docker's resolver, and undefined if that resolver shall get it. Works
    * without listening, too.
    */
-  answerForContainer(query: Uint8Array, client: Ip): Promise<Uint8Array | undefined>;
+  answerForContainer(query: Uint8Array, client: Ip, rules: BeforeDocker): Promise<Uint8Array | undefined>;
 }
 
 /** Number of attempts to find a port that is free for both transports. */
@@ -190,19 +191,22 @@ class Server implements DnsServer {
     });
   }
 
-  async answerForContainer(query: Uint8Array, ip: Ip): Promise<Uint8Array | undefined> {
+  async answerForContainer(query: Uint8Array, ip: Ip, rules: BeforeDocker): Promise<Uint8Array | undefined> {
+    let verdict: ReservedName | boolean | undefined;
     try {
       const message = decodeMessage(query);
       const question = message.opcode === 0 ? soleQuestion(message) : undefined;
       if (!question) return undefined;
       const outside = this.#exchange.outsideLookup(question, ip);
-      if (!(await (await this.#resolvers.of(ip)).namesContainer(question, ip, outside))) return undefined;
+      const isOurs = async () => (await this.#resolvers.of(ip)).precedesDocker(question, ip, rules, outside);
+      verdict = await waitAtMost(this.#options.clock, rules.waitMs, isOurs());
+      if (!verdict) return undefined;
     } catch {
       // The server that the client has asked decides.
       return undefined;
     }
     this.#counters.udp++;
-    return this.#timed(query, { ip, transport: "udp" });
+    return this.#timed(query, { ip, transport: "udp", ...(verdict !== true && { reserved: verdict }) });
   }
 
   get durations(): Durations {

@@ -52,6 +52,7 @@ import { netavarkPart } from "./docker/netavark/part.ts";
 import { containersPart, dockerDriverPart, registrarPart } from "./docker/part.ts";
 import { podmanPart } from "./docker/podman/part.ts";
 import { routedClientsPart } from "./docker/routed-clients-part.ts";
+import { swarmServicesPart } from "./docker/swarm/part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
 import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/agent/part.ts";
@@ -107,6 +108,7 @@ export const agentParts: readonly AgentPart[] = [
   containerRoutesPart,
   cniPart,
   netavarkPart,
+  swarmServicesPart,
   dockerDriverPart,
   routedClientsPart,
   catalogPart,

@@ -117,7 +117,14 @@ export { problemOf } from "./problem.ts";
 export { floodPath } from "./reconcile/flood-path.ts";
 export type { Comparison } from "./reconcile/node-pass.ts";
 export { Reconciler, type ReconcilerStatus } from "./reconcile/reconciler.ts";
-export type { BalancerChange, NetworkTargets, ServiceAddress, ServiceTarget } from "./service-address.ts";
+export {
+  type BalancerChange,
+  everyPort,
+  type NetworkTargets,
+  reachedPort,
+  type ServiceAddress,
+  type ServiceTarget,
+} from "./service-address.ts";
 export * from "./tables/index.ts";
 export type { Tables } from "./underlay.ts";
 export { fabricMtu, mtuMin, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";

@@ -6,10 +6,19 @@ export interface ServiceTarget {
   readonly key: string;
   /** At most one per family. */
   readonly addresses: readonly Ip[];
-  /** Port of the service address, and port of the instance. */
+  /** Port of the service address, and port of the instance. See also `everyPort`. */
   readonly ports: readonly (readonly [port: number, reached: number])[];
   /** Share of the connections; at least 1. */
   readonly weight: number;
+}
+
+/** As both ports of a target: every port of the address leads to the same port of the instance. */
+export const everyPort = 0;
+
+/** Returns the port of the instance to which a port of the address leads. */
+export function reachedPort({ ports }: Pick<ServiceTarget, "ports">, port: number): number | undefined {
+  const [front, reached] = ports.find(([each]) => each === port || each === everyPort) ?? [];
+  return front === everyPort ? port : reached;
 }
 
 export interface ServiceAddress {

@@ -102,16 +102,23 @@ export { ImportWriter } from "./import/import-writer.ts";
 export {
   assertNoRegistrarMeta,
   assertNotReserved,
+  balancedAsMeta,
   composeLabels,
   composeName,
   internalRecord,
   isInternal,
   isReservedId,
+  isSwarmServicesList,
+  nameClaim,
   peerGroupOf,
   peerGroupService,
   projectMeta,
+  projectOf,
   registrarMeta,
   reservedUse,
+  swarmLabels,
+  swarmServicesList,
+  taskNameTag,
 } from "./internal-records.ts";
 export {
   catalogPrefix,
@@ -232,6 +239,7 @@ export { AddressAssigner, lacksAddress, serviceRangesWrite } from "./service-add
 export { drawServiceRanges } from "./service-addresses/address-plan.ts";
 export {
   type AskedAt,
+  addressRequest,
   asksForPublicAddress,
   balancedService,
   healthyInstance,

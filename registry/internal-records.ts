@@ -8,7 +8,7 @@
  */
 import { FabricError } from "../base/errors/index.ts";
 import type { ServiceDefinition } from "./agent/definition.ts";
-import { containerNameKind, type ServiceRecord } from "./model.ts";
+import { containerNameKind, containerServiceName, type ServiceRecord } from "./model.ts";
 
 type Identity = Pick<ServiceRecord, "id" | "name" | "kind">;
 
@@ -22,8 +22,21 @@ export const registrarMeta = {
   digest: "heddle-digest",
 } as const;
 
-/** Metadata of a container's name: its Compose project. */
+/** Metadata of a container's name: its Compose project or its stack. */
 export const projectMeta = "heddle-project";
+/** Metadata of a name that the tasks of a Swarm's service share: the name whose service address stands for them. */
+export const balancedAsMeta = "heddle-balanced-as";
+/** Tag of a name that the tasks of a Swarm's service share. */
+export const taskNameTag = "task";
+/** The container name under which managers list the services of a network. No container can have it. */
+export const swarmServicesList = "*services";
+
+export const swarmLabels = {
+  service: "com.docker.swarm.service.name",
+  serviceId: "com.docker.swarm.service.id",
+  taskId: "com.docker.swarm.task.id",
+  stack: "com.docker.stack.namespace",
+} as const;
 
 export const composeLabels = {
   project: "com.docker.compose.project",
@@ -36,6 +49,11 @@ export const composeLabels = {
 export function composeName(labels: Readonly<Record<string, string>> = {}): string | undefined {
   const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
   return project && service ? `${project}-${service}` : undefined;
+}
+
+/** Returns the stack of a task, or else the Compose project. A task inherits Compose's labels from an image that Compose has built. */
+export function projectOf(labels: Readonly<Record<string, string>> = {}): string | undefined {
+  return labels[labels[swarmLabels.service] ? swarmLabels.stack : composeLabels.project];
 }
 
 /** The service whose instances are the members of a peer group. Its dot keeps it apart from names that DNS can query. */
@@ -69,6 +87,30 @@ export function internalRecord(
     enableTagOverride: false,
     taggedAddresses: {},
   };
+}
+
+/**
+ * Returns a claim: a container's name without an address. It keeps the name for a project that has no running container of that
+ * name, so that the project's clients never get the container of another one.
+ */
+export function nameClaim(
+  node: string,
+  {
+    name,
+    network,
+    project,
+  }: { readonly name: string; readonly network: string; readonly project?: string | undefined },
+  meta: ServiceRecord["meta"] = {},
+): ServiceRecord {
+  const service = containerServiceName(name, network);
+  return internalRecord(node, `container:000000000000:claim:${project ?? ""}:${service}`, service, {
+    meta: { ...meta, ...(project && { [projectMeta]: project }) },
+  });
+}
+
+/** Such a record has the labels of a service, which may be secrets. */
+export function isSwarmServicesList(service: string): boolean {
+  return service.startsWith(`${swarmServicesList}.`);
 }
 
 export function isInternal(service: Pick<ServiceRecord, "kind"> | undefined): boolean {

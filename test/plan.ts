@@ -108,6 +108,7 @@ const marks: Readonly<Record<Company, readonly string[]>> = {
     "test/long/majority-reads.test.ts",
     "test/long/package-upgrade.test.ts",
     "test/long/survive.test.ts",
+    "test/long/swarm-stacks.test.ts",
   ],
 };
 

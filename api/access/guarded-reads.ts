@@ -17,6 +17,7 @@ import type {
   ServiceInstance,
   SessionEntry,
 } from "../../registry/index.ts";
+import { isSwarmServicesList } from "../../registry/index.ts";
 import type { Viewer } from "./sight.ts";
 
 /** The registry's revision and waiting for it, without access to its content. */
@@ -119,7 +120,7 @@ export class GuardedReads implements ContentReads {
   }
 
   service(name: string): readonly ServiceInstance[] {
-    return this.#instances(this.#registry.service(name));
+    return isSwarmServicesList(name.toLowerCase()) ? [] : this.#instances(this.#registry.service(name));
   }
 
   connect(name: string): readonly ServiceInstance[] {
@@ -141,7 +142,7 @@ export class GuardedReads implements ContentReads {
 
   servicesOfNode(node: string): readonly ServiceEntry[] {
     return this.#only(
-      this.#registry.servicesOfNode(node),
+      this.#registry.servicesOfNode(node).filter(({ name }) => !isSwarmServicesList(name)),
       (one) => this.#seesNode(one.node) && this.#seesService(one.name),
     );
   }

@@ -28,6 +28,7 @@ export { isNodeAddress } from "./dataplane/node-address.ts";
 export { containerMtu } from "./dataplane/node-endpoints.ts";
 export { type NodePath, nodePathsMax } from "./dataplane/node-paths.ts";
 export { dataplanePart } from "./dataplane/part.ts";
+export { exclusivePrefixes } from "./dataplane/untrusted-nodes.ts";
 export { faultOfHidden } from "./dns/guarded-catalog.ts";
 export { catalogPart, dnsPart } from "./dns/part.ts";
 export { hostWatchLimits } from "./host/limits.ts";

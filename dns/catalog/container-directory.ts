@@ -16,8 +16,15 @@ export interface NameHolder {
   readonly isLocal: boolean;
   /** False while its node is down; no name leads to it then. */
   readonly isUp: boolean;
-  /** Its Compose project. */
+  /** Its Compose project or its stack. */
   readonly project?: string | undefined;
+  /** It is no container, and only keeps the name for its project. */
+  readonly isClaim?: boolean;
+  readonly address?: string | undefined;
+  /** It shares the name with the other tasks of its Swarm service. */
+  readonly isTask?: boolean;
+  /** The name whose service address stands for that service. */
+  readonly balancedAs?: string | undefined;
 }
 
 export interface AddressHost {
@@ -30,6 +37,8 @@ export interface AddressHost {
 export interface ContainerDirectory {
   /** Returns the known containers with this name. Never rejects. */
   holders(name: string, network: string): Promise<readonly NameHolder[]>;
+  /** Returns the service addresses of a name, unless this client of the network can never reach them. Rejects while they are not ready. */
+  stableAddresses?(name: string, network: string, client: Ip): Promise<readonly Ip[]>;
   /** Returns the node to which the address belongs, whether or not it is in use. */
   hostOf(ip: Ip): AddressHost | undefined;
   /**

@@ -167,6 +167,8 @@ function tenantContainers(all: ContainerDirectory, { tenancy, visible }: Scope):
   const sees = (network = "") => visible.has(network.toLowerCase());
   return {
     holders: async (name, network) => (sees(network) ? all.holders(name, network) : []),
+    stableAddresses: async (name, network, client) =>
+      (sees(network) && (await all.stableAddresses?.(name, network, client))) || [],
     hostOf: (ip) => all.hostOf(ip),
     isInUse: async (ip, hasOwner) => sees(tenancy.networkAt(ip)) && all.isInUse(ip, hasOwner),
     whileStarting: (name, networks, ...more) => all.whileStarting(name, networks.filter(sees), ...more),

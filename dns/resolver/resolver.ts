@@ -17,7 +17,13 @@ import type { TtlPolicy } from "../naming/service-records.ts";
 import type { DnsRecord, Question } from "../wire/message.ts";
 import { lowerName, nameFromLabels, nameLabels } from "../wire/name.ts";
 import { rcodes, typeNumbers } from "../wire/numbers.ts";
-import { existsOutside, type Neighbours, type OutsideLookup } from "./neighbours.ts";
+import {
+  type BeforeDocker,
+  existsOutside,
+  type Neighbours,
+  type OutsideLookup,
+  type ReservedName,
+} from "./neighbours.ts";
 
 export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   /**
@@ -65,6 +71,8 @@ const chaseDepthMax = 10;
 let reverseLookup: typeof import("./reverse-answers.ts") | undefined;
 /** Loaded with the first query of a container. */
 let neighbourLookup: typeof import("./neighbour-addresses.ts") | undefined;
+/** Loaded with the first query that was meant for Docker's resolver. */
+let beforeDocker: typeof import("./before-docker.ts") | undefined;
 
 export class Resolver {
   readonly #options: ResolverOptions;
@@ -119,13 +127,32 @@ export class Resolver {
     return this.#schemes.find((each) => each.domain === domain);
   }
 
+  /** Returns false unless Heddle answers a question that was meant for Docker's resolver. */
+  async precedesDocker(
+    question: Question,
+    client: Ip,
+    rules: BeforeDocker,
+    outside?: OutsideLookup,
+  ): Promise<ReservedName | boolean> {
+    const name = lowerName(question.name);
+    if (isAddressType(question.type)) {
+      beforeDocker ??= await import("./before-docker.ts");
+      const verdict = await beforeDocker.precedesDocker(this.#options, name, client, rules);
+      if (verdict !== undefined) return verdict;
+    }
+    if (rules.hasOwnDomains || !this.schemeOf(nameLabels(name)))
+      return this.namesContainer(question, client, outside);
+    // Docker's server may forward our domain to a real Consul.
+    return (await this.resolve(question, client, undefined, outside))?.rcode === rcodes.NOERROR;
+  }
+
   /** Returns true if Docker itself would answer the question, were all containers on the client's host. */
   async namesContainer(question: Question, client: Ip, outside?: OutsideLookup): Promise<boolean> {
     // The place of a container goes with its name.
     const asked = question.type === typeNumbers.TXT ? { ...question, type: typeNumbers.PTR } : question;
     const reverse = await this.#resolveReverse(asked, nameLabels(lowerName(question.name)), client);
     if (reverse?.rcode !== rcodes.NOERROR)
-      return (await this.#resolveNeighbour(question, client, outside)) !== undefined;
+      return (await this.resolveNeighbour(question, client, outside)) !== undefined;
     // Only Docker's form of a reverse name lacks our domain.
     return reverse.answers.some(
       ({ data }) => data.kind === "PTR" && !this.schemeOf(nameLabels(lowerName(data.target))),
@@ -185,7 +212,7 @@ export class Resolver {
     }
     // An alias may also end in `.home.arpa`, or in one of our domains.
     if (!origin.client || (own && own.rcode !== rcodes.NXDOMAIN)) return own;
-    return (await this.#resolveNeighbour(question, origin.client, origin.outside)) ?? own;
+    return (await this.resolveNeighbour(question, origin.client, origin.outside)) ?? own;
   }
 
   #resolveBelow(
@@ -232,15 +259,16 @@ export class Resolver {
     return { instances, networks: from() };
   }
 
-  /** The answer depends on the client, so it is never cached. */
-  async #resolveNeighbour(
+  /** The answer depends on the client, so it is never cached. @param known the addresses, if the catalog lacks them */
+  async resolveNeighbour(
     question: Question,
     client: Ip,
     outside?: OutsideLookup,
+    known?: readonly Ip[],
   ): Promise<Resolution | undefined> {
     const { ttl, domains } = this.#options;
     const name = lowerName(question.name);
-    const ips = await this.#neighbourAddresses(question, client, outside, true);
+    const ips = known ?? (await this.#neighbourAddresses(question, client, outside, true));
     if (ips.length === 0) return undefined;
     return answer(addressAnswers(question, ttl.nodeSeconds, ips), this.#soa(name, domains[0]), []);
   }

@@ -81,7 +81,7 @@ function obstacleOf(
     client.project !== undefined && holder?.project === client.project;
   const isHidden =
     client.links?.some(({ alias }) => alias === name) ||
-    (!self?.isLocal && others.some(({ isLocal }) => isLocal)) ||
+    (!self?.isLocal && others.some(({ isLocal, isClaim }) => isLocal && !isClaim)) ||
     (!isOfProject(self) && others.some(isOfProject));
   return isHidden ? "leads this client to another container" : undefined;
 }

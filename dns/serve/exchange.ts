@@ -11,7 +11,7 @@ import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { isDefect, reportDefect } from "../../base/defects/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/resolution.ts";
-import type { OutsideLookup, OutsideName } from "../resolver/neighbours.ts";
+import type { OutsideLookup, OutsideName, ReservedName } from "../resolver/neighbours.ts";
 import type { Resolvers } from "../resolver/resolvers.ts";
 import { decodeMessage } from "../wire/decode.ts";
 import { encodeMessage } from "../wire/encode.ts";
@@ -46,6 +46,8 @@ import {
 export interface ClientFacts {
   readonly ip: Ip;
   readonly transport: Transport;
+  /** Set if the query was taken before Docker's resolver for such a name. */
+  readonly reserved?: ReservedName;
 }
 
 /** Reply of another name server. */
@@ -226,10 +228,14 @@ export class Exchange {
     const mark = cache.mark();
     const subnet = clientSubnetOf(query.edns);
     if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
-    if (await forwarderOf()?.claims(question.name)) return this.#forward(request, question);
+    const { reserved } = client;
+    if (!reserved && (await forwarderOf()?.claims(question.name))) return this.#forward(request, question);
     const resolver = await resolvers.of(client.ip);
-    const resolution = await resolver.resolve(question, client.ip, subnet?.subnet, outside);
+    const resolution = reserved
+      ? await resolver.resolveNeighbour(question, client.ip, undefined, reserved.ips)
+      : await resolver.resolve(question, client.ip, subnet?.subnet, outside);
     if (!resolution) {
+      if (reserved) return this.#bare(request, rcodes.NXDOMAIN);
       const reply = await this.#forward(request, question).catch((error: unknown) =>
         this.#failed(request, question, error),
       );

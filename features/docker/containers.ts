@@ -24,11 +24,11 @@ import { endpointRef } from "./driver/network-driver.ts";
 import type { EngineClient } from "./engine/engine-client.ts";
 import type { NameChange } from "./engine/event.ts";
 import type { EngineDns } from "./engine-dns/engine-dns.ts";
-import type { OwnDns } from "./own-dns/own-dns.ts";
+import { hasOwnDns } from "./engine-dns/other-resolvers.ts";
 import { containerProblem, countedContainers } from "./problems.ts";
 import type { CheckAccess } from "./registrar/check-scope.ts";
 import type { DockerLabels } from "./registrar/docker-labels.ts";
-import { type ContainerFacts, ownServersIn } from "./registrar/facts.ts";
+import type { ContainerFacts } from "./registrar/facts.ts";
 import { ImageRequests } from "./registrar/image-requests.ts";
 import { seenBy } from "./registrar/owned.ts";
 import { markProcess } from "./registrar/process-watch.ts";
@@ -53,13 +53,19 @@ export interface ContainersOptions {
   readonly onEngine: () => void;
   readonly onChange: (change: EngineChange) => void;
   readonly dns: EngineDns;
-  readonly ownDns: OwnDns;
+  /** Returns true if Heddle answers a container before Docker. */
+  readonly isDiverted: (container: ContainerFacts) => boolean;
+  readonly undiverted: Surroundings["undiverted"];
+  /** Returns a task with the settings of its service. */
+  readonly declared: (facts: ContainerFacts) => ContainerFacts;
+  readonly onFacts: (facts: ContainerFacts) => void;
+  readonly onRunning: (containers: readonly ContainerFacts[]) => void;
+  readonly hasEarlyRoutes: (endpointId: string) => boolean;
   readonly routes: (isNeeded: boolean) => Promise<ContainerRoutes> | undefined;
   /** Returns true if other nodes have addresses of the network, and only Heddle's DNS knows their names. */
   readonly spansHosts: (network: string) => boolean;
   readonly published: Surroundings["published"];
   readonly elsewhere: Surroundings["elsewhere"];
-  readonly holders: Surroundings["holders"];
   readonly isInternal: (network: string) => boolean;
   readonly journal: Store;
   readonly readsVariables: boolean;
@@ -82,14 +88,12 @@ export async function followContainers(
   options: ContainersOptions,
   teardown: Teardown,
 ): Promise<FollowedContainers> {
-  const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, ownDns, log } =
-    options;
+  const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, log } = options;
   /** Loaded with the first container. */
   let differences: typeof differenceRows | undefined;
   const loadDifferences = async () => {
     differences ??= (await import("./differences.ts")).differenceRows;
   };
-  const ending = new AbortController();
   const registrar = new Registrar({
     engine,
     registry: {
@@ -124,33 +128,31 @@ export async function followContainers(
     },
     onNames: options.onNames,
     onChange: options.onChange,
-    async onSeveralNetworks(facts) {
+    hasEarlyRoutes: options.hasEarlyRoutes,
+    async onRoutesNeeded(facts) {
       try {
         await (await import("./reply-routes.ts")).addRoutes(options, facts);
       } catch (error) {
         log.warn({ error, container: facts.name }, "docker: add routes to a container");
       }
     },
-    onCreated(id) {
-      const inspect = async () => ({ dns: ownServersIn(await engine.inspect(id, ending.signal)) });
-      // The inspection after the start follows in any case.
-      ownDns.noteCreated(inspect).catch(() => undefined);
+    declared: options.declared,
+    onRunning(running) {
+      labels.learnMembers("docker", running);
+      for (const facts of running) if (facts.task) labels.learn(facts);
+      options.onRunning(running);
     },
-    onRunning: (running) => labels.learnMembers("docker", running),
     onFacts: (facts) => {
       names.learn(facts);
-      ownDns.learn(facts);
-      labels.learn(facts);
+      options.onFacts(facts);
+      labels.learn(options.declared(facts));
       loadDifferences().catch((error: unknown) =>
         log.warn({ error }, "docker: load the notes on differences"),
       );
     },
     log: (level, message, details) => log[level](details, `docker: ${message}`),
   });
-  teardown.add("containers", () => {
-    ending.abort();
-    return registrar.stop();
-  });
+  teardown.add("containers", () => registrar.stop());
   teardown.add(
     "cut-off containers",
     cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
@@ -158,7 +160,6 @@ export async function followContainers(
   await registrar.start();
   const surroundings = {
     ...options,
-    isDiverted: ownDns.serves,
     hasPublicIpv6,
     isEngineDns: dns.isServing,
     isUnnamed: dns.isUnnamed,
@@ -167,7 +168,10 @@ export async function followContainers(
     interfacesOf,
   };
   const rowsOf = (containers: readonly ContainerFacts[]) => [
-    ...dns.rows(containers, options.spansHosts),
+    ...dns.rows(
+      containers.filter((each) => hasOwnDns(each) || !options.isDiverted(each)),
+      options.spansHosts,
+    ),
     ...(differences?.(containers, surroundings) ?? []),
   ];
   return {

@@ -13,10 +13,9 @@ const surroundings: Surroundings = {
   spansHosts: () => true,
   published: () => [],
   elsewhere: () => [],
-  holders: () => [],
   hiddenAt: () => undefined,
   optionsOf: () => ({}),
-  isDiverted: () => true,
+  undiverted: () => [],
   hasPublicIpv6: () => false,
   isEngineDns: () => false,
   isUnnamed: () => false,
@@ -37,30 +36,11 @@ test.each([
   );
 });
 
-test.each([
-  ["20.10.24", false],
-  ["20.10.24+dfsg1", true],
-  ["23.0.6", false],
-  ["23.0.11", true],
-  ["25.0.4", false],
-  ["25.0.5", true],
-  ["26.0.0", true],
-  ["26.1.2", true],
-  ["26.1.5+dfsg1", false],
-  ["29.7.2", false],
-])("differenceRows() names a container without a gateway on Docker %j: %s", (dockerVersion, isAffected) => {
-  const routed = containers.map((each) => ({ ...each, name: "routed", hasGateway: true as const }));
-  const rows = differenceRows([...containers, ...routed], { ...surroundings, engine: { dockerVersion } });
-  expect(rows.flatMap(({ problems = [] }) => problems.map(({ summary }) => summary))).toEqual(
-    isAffected ? [expect.stringMatching(/only internal networks .*: web$/)] : [],
-  );
-});
-
 test("differenceRows() makes a difference that loses names a problem, unless the container accepts it", () => {
   const rowsWith = (labels: ContainerFacts["labels"]) =>
     differenceRows(
-      containers.map((each) => ({ ...each, labels, hasNdots: true })),
-      surroundings,
+      containers.map((each) => ({ ...each, id: each.name, labels })),
+      { ...surroundings, undiverted: () => containers.map((each) => ({ ...each, id: each.name })) },
     );
   expect(rowsWith({ "heddle.accept": "host-gateway" })).toMatchObject([
     {
@@ -68,7 +48,7 @@ test("differenceRows() makes a difference that loses names a problem, unless the
       problems: [{ code: "docker-difference", summary: expect.stringMatching(/: web$/) }],
     },
   ]);
-  expect(rowsWith({ "heddle.accept": "host-gateway, ndots" })).toEqual([]);
+  expect(rowsWith({ "heddle.accept": "host-gateway, own-dns" })).toEqual([]);
 });
 
 test.each([

@@ -1,28 +1,22 @@
 /**
  * Names the containers that behave differently across hosts than on one plain Docker host, for reasons that lie in the
- * engine. Each difference is a row of a table in docs/guides/compose.md or docs/reference/compose.md. One that loses names
+ * engine. Each difference is a row of a table in docs/guides/compose.md. One that loses names
  * or traffic is a problem, and any other is a remark. A container's label can accept either. Pure.
  */
 import { type ComponentStatus, statusRow } from "../../api/index.ts";
 import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type { Problem } from "../../base/problems/index.ts";
 import { someOf } from "../../base/text/index.ts";
-import type { NameHolder } from "../../dns/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { composeLabels } from "../../registry/index.ts";
+import { composeLabels, swarmLabels } from "../../registry/index.ts";
 import { isMadeName } from "./driver/network-options.ts";
 import { hasOwnDns } from "./engine-dns/other-resolvers.ts";
+import { isInSwarm } from "./own-dns/docker-names.ts";
 import { acceptLabel, type DifferenceKind, differenceWords } from "./problems-differences.ts";
-import { type Attachment, type ContainerFacts, isIpv6Only, swarmServiceLabel } from "./registrar/facts.ts";
+import { type Attachment, type ContainerFacts, isIpv6Only } from "./registrar/facts.ts";
 
 /** These versions omit the conversion of an address from an IPAM plugin (moby, libnetwork/endpoint.go, getEtcHostsAddrs). */
 const mapsHostnames = /^(28\.|29\.0\.)/;
-/**
- * These versions forward no query of a container without a gateway (moby issue 47822). Debian 12's has done so since the package
- * `deb12u2`, which its version does not show.
- */
-const withholdsInternalQueries =
-  /^(20\.10\.24\+dfsg1|23\.0\.[1-9]\d|25\.0\.([5-9]|\d\d)|26\.0\.\d|26\.1\.[0-2])\b/;
 
 export interface Surroundings {
   readonly engine: { readonly dockerVersion: string };
@@ -30,14 +24,12 @@ export interface Surroundings {
   readonly published: () => readonly PublishedPort[];
   /** Returns the addresses of other hosts that have the name, as far as they are known without waiting. */
   readonly elsewhere: (name: string, network: string, project: string | undefined) => readonly Ip[];
-  /** Returns the containers of all hosts that have the name, as far as they are known without waiting. */
-  readonly holders: (name: string, network: string) => readonly NameHolder[];
   /** Returns a public name for which the client with this address has got containers. */
   readonly hiddenAt: (ip: Ip) => string | undefined;
   /** Returns the values of `-o` of a Docker network. */
   readonly optionsOf: (dockerNetwork: string) => Readonly<Record<string, string>>;
-  /** Returns true if the agent sees the queries of a container to its own `dns`. */
-  readonly isDiverted: (container: ContainerFacts) => boolean;
+  /** Returns the containers that Heddle should answer before Docker, and cannot. */
+  readonly undiverted: () => readonly ContainerFacts[];
   readonly hasPublicIpv6: () => boolean;
   /** Returns true if Heddle is the name server of the whole engine. */
   readonly isEngineDns: () => boolean;
@@ -68,13 +60,10 @@ const rules: readonly ((containers: Containers, surroundings: Surroundings) => D
   unnamedNetwork,
   mappedHostname,
   localReplicas,
-  otherProject,
   publicName,
   ipv6Only,
-  internalNames,
   interfaceName,
   ownDns,
-  ndots,
   hostGateway,
   outgoingAddress,
   ignoredOption,
@@ -92,7 +81,7 @@ export function differenceRows(containers: Containers, surroundings: Surrounding
       .filter((each) => !accepts(each, id))
       .map(show)
       .toSorted();
-    const hasTasks = difference.containers.some(({ labels }) => labels[swarmServiceLabel] !== undefined);
+    const hasTasks = difference.containers.some(({ labels }) => labels[swarmLabels.service] !== undefined);
     const facts = { kind, id, names, hasTasks, dockerVersion: surroundings.engine.dockerVersion };
     return names.length > 0 ? [{ facts, isProblem, ...differenceWords(facts) }] : [];
   });
@@ -180,55 +169,6 @@ function localReplicas(containers: Containers, surroundings: Surroundings): Diff
   };
 }
 
-/** Docker's resolver answers first, and knows only this host. Cost: one view per project, network and foreign name. */
-function otherProject(containers: Containers, surroundings: Surroundings): Difference {
-  const projectOf = ({ labels }: ContainerFacts) => labels[composeLabels.project];
-  const misled = (client: ContainerFacts): readonly string[] => {
-    const project = projectOf(client);
-    if (project === undefined) return [];
-    const local = containers.map((each) => ({ each, names: namesKnownTo(client, each) }));
-    const namesOf = (isOwn: boolean) =>
-      new Set(local.flatMap(({ each, names }) => ((projectOf(each) === project) === isOwn ? names : [])));
-    const isOwnElsewhere = (name: string) =>
-      client.attachments.some(({ network }) =>
-        surroundings.holders(name, network).some((each) => each.project === project && !each.isLocal),
-      );
-    const own = namesOf(true);
-    return [...namesOf(false)].filter((name) => !own.has(name) && isOwnElsewhere(name)).toSorted();
-  };
-  // The clients of one project with the same networks get the same answers.
-  const alike = Map.groupBy(
-    spreadAmong(containers, surroundings),
-    (each) => `${projectOf(each)} ${each.networkIds}`,
-  );
-  const found = new Map<ContainerFacts, readonly string[]>();
-  for (const clients of alike.values()) {
-    const names = clients.slice(0, 1).flatMap(misled);
-    for (const client of clients) found.set(client, names);
-  }
-  return {
-    kind: "other-project",
-    containers: containers.filter((each) => found.get(each)?.length),
-    show: (each) => `${each.name} (${someOf(found.get(each) ?? [])})`,
-    isProblem: true,
-  };
-}
-
-/** Returns the names by which Docker finds a container for the client, without those that no other project can have. */
-function namesKnownTo(client: ContainerFacts, other: ContainerFacts): readonly string[] {
-  const { id, name, labels, attachments, networkIds = [] } = other;
-  if (!networkIds.some((each) => client.networkIds?.includes(each))) return [];
-  const inFabric = attachments.filter(({ dockerNetwork }) =>
-    client.attachments.some((each) => each.dockerNetwork === dockerNetwork),
-  );
-  // The facts lack the aliases in one of Docker's bridges.
-  const names = [name, labels[composeLabels.service] ?? name, ...inFabric.flatMap((each) => each.names)];
-  const ownPrefix = `${labels[composeLabels.project] ?? ""}-`;
-  return names
-    .map((each) => each.toLowerCase())
-    .filter((each) => each !== id.slice(0, 12) && !each.startsWith(ownPrefix));
-}
-
 function publicName(containers: Containers, { hiddenAt }: Surroundings): Difference {
   const hiddenFrom = (each: ContainerFacts) => addressesOf(each).flatMap((ip) => hiddenAt(ip) ?? []);
   return {
@@ -248,17 +188,6 @@ function ipv6Only(containers: Containers, surroundings: Surroundings): Differenc
   };
 }
 
-function internalNames(containers: Containers, surroundings: Surroundings): Difference {
-  const { dockerVersion } = surroundings.engine;
-  return {
-    kind: "internal-names",
-    containers: withholdsInternalQueries.test(dockerVersion)
-      ? spreadAmong(containers, surroundings).filter((each) => !each.hasGateway && !isIpv6Only(each))
-      : [],
-    isProblem: true,
-  };
-}
-
 function interfaceName(containers: Containers, { interfacesOf }: Surroundings): Difference {
   return {
     kind: "interface-name",
@@ -269,19 +198,13 @@ function interfaceName(containers: Containers, { interfacesOf }: Surroundings): 
 }
 
 function ownDns(containers: Containers, surroundings: Surroundings): Difference {
+  const ids = new Set(surroundings.undiverted().map(({ id }) => id));
+  const spread = spreadAmong(containers, surroundings);
   return {
     kind: "own-dns",
-    containers: spreadAmong(containers, surroundings).filter(
-      (each) => hasOwnDns(each) && !surroundings.isDiverted(each) && !isIpv6Only(each),
+    containers: containers.filter(
+      (each) => ids.has(each.id) && (spread.includes(each) || isInSwarm(each)) && !isIpv6Only(each),
     ),
-    isProblem: true,
-  };
-}
-
-function ndots(containers: Containers, surroundings: Surroundings): Difference {
-  return {
-    kind: "ndots",
-    containers: spreadAmong(containers, surroundings).filter(({ hasNdots }) => hasNdots),
     isProblem: true,
   };
 }
@@ -289,7 +212,9 @@ function ndots(containers: Containers, surroundings: Surroundings): Difference {
 function hostGateway(containers: Containers, surroundings: Surroundings): Difference {
   return {
     kind: "host-gateway",
-    containers: spreadAmong(containers, surroundings).filter(({ hasHostGateway }) => hasHostGateway),
+    containers: spreadAmong(containers, surroundings).filter(
+      ({ hasHostGateway, task }) => hasHostGateway && !task,
+    ),
     isProblem: true,
   };
 }

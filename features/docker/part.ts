@@ -1,5 +1,6 @@
 /** Docker's parts: what the journal knows about its containers, their registration, and the network driver. */
 import { join } from "node:path";
+import { detach } from "../../base/defects/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import {
   agentPart,
@@ -18,17 +19,19 @@ import { dockerSocket } from "../../daemon/process/index.ts";
 import type { NetworkRecord } from "../../ipam/index.ts";
 import { containerRoutesPart } from "../container-routes/part.ts";
 import { openServicesPart } from "../open-access/agent/part.ts";
-import { type FollowedContainers, followContainers } from "./containers.ts";
+import { followContainers } from "./containers.ts";
 import { declared } from "./declared.ts";
 import { openDockerNetwork } from "./docker-network.ts";
+import { endpointRef } from "./driver/network-driver.ts";
 import { openEngineDns } from "./engine-dns/engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
-import { openOwnDns } from "./own-dns/own-dns.ts";
+import type { Diversion } from "./own-dns/diversion.ts";
 import { rememberedSockets } from "./plugin-socket.ts";
+import { ProjectClaims } from "./project-claims.ts";
 import { DockerLabels } from "./registrar/docker-labels.ts";
 import type { ContainerFacts } from "./registrar/facts.ts";
-import { markProcess } from "./registrar/process-watch.ts";
 import type { EngineChange } from "./registrar/registrar.ts";
+import { swarmServicesPart } from "./swarm/part.ts";
 
 /** Has the labels of the containers, for network policies, and the engine's bridges, for DNS. */
 export const containersPart = agentPart({
@@ -103,32 +106,62 @@ export const registrarPart = agentPart({
     tenants: tenantServicesPart,
     open: openServicesPart,
     routes: containerRoutesPart,
+    swarm: swarmServicesPart,
+    connection: connectionPart,
   },
   async open({ options, kernel, clock, log, teardown, parts }, needed) {
-    const { node, underlay, facts, engine, registrations, dataplane, names } = needed;
+    const { node, underlay, facts, engine, registrations, dataplane, names, swarm, connection } = needed;
     const { labels, dns } = facts;
     const changes = new Listeners<[EngineChange]>();
     if (!engine || !dns)
       return {
         value: { running: (): readonly ContainerFacts[] => [], isConnected: (): boolean => false, changes },
       };
-    let containers: FollowedContainers | undefined;
-    const ownDns = await openOwnDns(
-      {
+    const claims = await ProjectClaims.open({
+      node: node.name,
+      engine,
+      journal: needed.journal,
+      clock,
+      graceMs: options.dockerGraceMs,
+      network: (name) => dataplane.view.networks.get(name),
+      onChange: connection.recordsChanged,
+      onFailure: (error) => log.warn({ error }, "docker: store the names of a project"),
+    });
+    teardown.add("names of projects", () => claims.close());
+    let diversion: Diversion | undefined;
+    let loading: Promise<Diversion> | undefined;
+    /** Docker answers until the agent can. */
+    let isServing = false;
+    const load = async () => {
+      diversion = new (await import("./own-dns/diversion.ts")).Diversion({
         kernel,
         clock,
-        engine,
-        graceMs: options.dockerGraceMs,
-        containers: () => containers?.running(),
-        isVisible: ({ pid, id }) => markProcess(pid, id) !== undefined,
-        answer: (query, client) => needed.dnsService.answerForContainer(query, client),
-        onFailure: (error) =>
-          log.warn({ error }, "docker: divert the queries of containers with their own dns"),
-      },
-      needed.journal,
-      teardown,
-    );
-    containers = await followContainers(
+        running: (): readonly ContainerFacts[] => containers.running(),
+        sandboxKeyOf({ attachments: [first] }) {
+          const form = dataplane.endpoints.get(endpointRef(first?.endpointId ?? ""))?.request.form;
+          return form?.kind === "handover" ? form.netns : undefined;
+        },
+        isRaised: () => dataplane.view.isRaised,
+        answer: (query, client, rules) => needed.dnsService.answerForContainer(query, client, rules),
+        holders: async (name, network) => needed.catalog.holders(name, network.toLowerCase(), node.name),
+        sharedAliases: swarm.sharedAliases,
+        onFailure: (error) => log.warn({ error }, "docker: divert the queries of a container"),
+      });
+      return diversion;
+    };
+    const divert = (all: readonly ContainerFacts[]) => {
+      if (!isServing || (!loading && all.every(({ attachments }) => attachments.length === 0))) return;
+      loading ??= load();
+      detach(
+        "divert the queries of Docker's resolver",
+        loading.then((each) => each.review()),
+      );
+    };
+    teardown.add("queries of containers", async () => {
+      isServing = false;
+      await (await loading)?.close();
+    });
+    const containers = await followContainers(
       {
         engine,
         kernel,
@@ -140,14 +173,31 @@ export const registrarPart = agentPart({
         clock,
         labels,
         names,
-        onNames: needed.driver.noteNames,
+        onNames(change) {
+          needed.driver.noteNames(change);
+          if (!change || change.isRemoved) claims.noteRemoval();
+        },
+        onFacts: (facts) => claims.learn(facts),
+        onRunning(all) {
+          swarm.noteRunning(all);
+          divert(all);
+        },
+        declared: swarm.declared,
         onEngine: needed.driver.noteEngine,
         onChange(change) {
-          if (change === "networks") dns.noteNetworks();
+          if (change === "networks") {
+            dns.noteNetworks();
+            swarm.noteNetworks();
+          }
           changes.notify(change);
         },
         dns,
-        ownDns,
+        isDiverted: (facts) => diversion?.serves(facts) ?? false,
+        undiverted: () => diversion?.unserved() ?? [],
+        hasEarlyRoutes(id) {
+          const endpoint = dataplane.endpoints.get(endpointRef(id));
+          return endpoint?.phase === "attached" && Boolean(endpoint.link?.handover?.ranges?.length);
+        },
         routes: needed.routes,
         spansHosts: (network) =>
           !isOnlyInSwarm(dataplane.view.networks.get(network)) &&
@@ -164,12 +214,6 @@ export const registrarPart = agentPart({
           found.catch(() => undefined);
           return [];
         },
-        holders(name, network) {
-          const found = needed.catalog.holders(name, network.toLowerCase(), node.name);
-          if (!(found instanceof Promise)) return found;
-          found.catch(() => undefined);
-          return [];
-        },
         isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
         journal: needed.journal,
         readsVariables: options.registratorVariables ?? false,
@@ -183,21 +227,48 @@ export const registrarPart = agentPart({
     );
     const { rows, isConnected, running, replan, tenantProblems } = containers;
     teardown.add("tenants of containers", needed.tenants.onChange(replan));
+    teardown.add("services of tasks", swarm.onChange(replan));
+    teardown.add(
+      "names of stacks",
+      swarm.onList(() => diversion?.review()),
+    );
     needed.open.add(containers);
+    let wasRaised = dataplane.view.isRaised;
+    const publishAtFinish = () => {
+      if (wasRaised === dataplane.view.isRaised) return;
+      wasRaised = dataplane.view.isRaised;
+      connection.recordsChanged();
+      divert(running());
+    };
+    teardown.add("claims at the finish", connection.fabric.onChange(publishAtFinish));
     // The view may have changed while the registrar started.
     replan();
     return {
       value: { running, isConnected, changes },
       status: rows,
+      async serve() {
+        isServing = true;
+        if (isConnected()) divert(running());
+      },
+      // The previous release takes a claim for a container.
+      records: () => (dataplane.view.isRaised ? claims.records() : []),
       tenantProblems,
-      // Only Docker takes an interface over. Without the engine's API, no inspection would end the wait of a query.
-      admit: async ({ handover, addresses }) =>
-        handover && isConnected() ? ownDns.expect(addresses) : undefined,
+      // Only Docker takes an interface over.
+      async admit({ handover, netns, addresses }) {
+        if (!handover) return;
+        const isInSwarm = addresses.some(
+          (ip) => dataplane.view.networks.get(dataplane.ipam.leaseAt(ip)?.network ?? "")?.swarm,
+        );
+        // Without the engine's API, no inspection would end the wait of a query. Tasks start only while it is served.
+        if (!isInSwarm && !isConnected()) return;
+        loading ??= load();
+        await (await loading).expect(netns, isInSwarm);
+      },
     };
   },
 });
 
-/** Swarm resolves the names of all its containers itself. */
+/** Docker's gossip has the names of such a network, whatever the engine's name server is. */
 function isOnlyInSwarm(network: NetworkRecord | undefined): boolean {
   return network?.swarm === true && !network.docker;
 }

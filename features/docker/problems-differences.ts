@@ -51,12 +51,8 @@ function differences({ dockerVersion, hasTasks }: Circumstances) {
       cure: "upgrade Docker to 29.1 or later",
     },
     "local-replicas": {
-      what: "Docker answers the name of a service with only this host's containers",
+      what: "the name of a service leads only to this host's containers",
       cure: "look up PROJECT-SERVICE to get all",
-    },
-    "other-project": {
-      what: "containers get another project's container of this host for a name that their own project has on another host",
-      cure: "rename one of the two services, or take the other project's container out of the shared network",
     },
     "public-name": {
       what: "containers get other containers for a name that also exists in a public domain",
@@ -66,21 +62,13 @@ function differences({ dockerVersion, hasTasks }: Circumstances) {
       what: "containers without IPv4 cannot reach Heddle's name server, and miss the names of other hosts",
       cure: "add an IPv4 pool with `heddle network update NAME --pool CIDR` and recreate the Docker network with IPv4 and that subnet",
     },
-    "internal-names": {
-      what: `containers that have only internal networks miss the names of other hosts on Docker ${dockerVersion}`,
-      cure: "upgrade Docker to 26.1.3 or later, or add a network that is not internal, which lets them reach the outside",
-    },
     "interface-name": {
       what: "containers lack the interface name that they ask for",
       cure: "restart them on Docker 29.7.2 or later",
     },
     "own-dns": {
-      what: "containers miss the names of other hosts, because the agent cannot see the queries to their own `dns`",
-      cure: "remove `dns`, and give those servers to the agent with `--upstream`",
-    },
-    ndots: {
-      what: "containers with `ndots` miss the short names of other hosts",
-      cure: "remove `ndots` from `dns_opt`",
+      what: "containers miss names or get those of other projects, because the agent cannot take their queries before Docker",
+      cure: "let the agent see the host's processes, as with `pid: host`, or remove the cause in its log",
     },
     "host-gateway": {
       what: "`host-gateway` leads only to the ports of this host",

@@ -49,6 +49,10 @@ export const networkProblems = {
         summary: `network "${name}" is not in this host's Swarm, because none of its managers runs Heddle`,
         fix: "run `heddle join` on every manager, or `docker swarm leave` here if the managers have left this Swarm",
       }),
+      swarmFailed: ({ failure }: Named<"failure">) => ({
+        summary: `this host gets no task, because Docker's Swarm mode has failed here: ${failure}`,
+        fix: "remove that cause, which Docker's log explains, and restart Docker",
+      }),
       local: ({ name, local }: Named<"name" | "local">) => ({
         summary: `Swarm's tasks cannot use network "${name}" on this host, because Docker has a local network named "${local}"`,
         fix: `remove its containers, and run \`docker network rm ${shellWord(local)}\` unless the agent does`,

@@ -34,10 +34,34 @@ export const problems = {
         summary: `Traefik's labels of ${someOf(names)} are not in the catalog, so Traefik answers 404`,
         fix: "add `docker-tags: traefik` to /etc/heddle/heddle.yaml and restart Heddle; if Traefik reads this engine itself, add the label heddle.ignore=true",
       }),
-      swarm: ({ names }: Listed<"names">) => ({
-        summary: `Traefik's Swarm provider cannot route to services, because Swarm does not know their addresses in Heddle's networks: ${someOf(names)}`,
-        fix: "keep an overlay between them and Traefik, or make Traefik's labels those of the containers and use `--docker-tags traefik`",
+      swarm: ({ names, proxies }: Listed<"names" | "proxies">) => ({
+        summary: `Traefik (${someOf(proxies)}) cannot route to ${someOf(names)}, because only Heddle's catalog has their addresses`,
+        fix: "deploy Traefik in the network `host` with the provider consulcatalog, as the guide to Swarm shows",
       }),
+      overlay: ({ names, proxies }: Listed<"names" | "proxies">) => ({
+        summary: `Traefik (${someOf(proxies)}) reads only Heddle's catalog, so it answers 404 for ${someOf(names)}`,
+        fix: "add one of Heddle's networks to these services",
+      }),
+      token: ({ names, proxies }: Listed<"names" | "proxies">) => ({
+        summary: `Traefik (${someOf(proxies)}) has no token, so it answers 404 for ${someOf(names)}`,
+        fix: "run `heddle acl token create --for traefik`, and give the token to Traefik as CONSUL_HTTP_TOKEN",
+      }),
+    }),
+  },
+  /** A Swarm's service has got no service address, so its name does not resolve. */
+  "swarm-address-missing": {
+    effect: "the names of some services do not resolve",
+    words: ({ names }: Listed<"names">) => ({
+      summary: `the names of ${someOf(names)} do not resolve, because no service address is free for them`,
+      fix: "give services that need no stable address `endpoint_mode: dnsrr`",
+    }),
+  },
+  /** A stack has a short name only in an overlay, and another stack has it in Heddle's network, so Docker may answer with either. */
+  "swarm-name-ambiguous": {
+    effect: "a short name may lead to another stack",
+    words: ({ names }: Listed<"names">) => ({
+      summary: `Docker may give services another stack's address for a name that their own stack has only in an overlay: ${someOf(names)}`,
+      fix: "add Heddle's network to the service that has this name",
     }),
   },
   /** The Docker Engine does not respond. */

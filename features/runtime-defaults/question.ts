@@ -8,6 +8,7 @@ export const changesAnswer = z.object({
   ownDns: z.array(z.string()),
   images: z.array(z.string()),
   members: z.array(z.string()),
+  services: z.array(z.string()),
 });
 
 export type RuntimeChanges = z.infer<typeof changesAnswer>;

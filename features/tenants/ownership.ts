@@ -82,9 +82,11 @@ export const ownedKinds = [
       "ipam/statics/",
       "ipam/vacated/",
       "cut-off/",
+      "docker-claims/",
       "docker-names/",
       "endpoint/",
       "leases/",
+      "swarm-services/",
     ],
   },
   {

@@ -3,7 +3,7 @@ import { type Cidr, cidrContains, familyOf, type Ip, isIp, parseIp } from "../..
 import type { FabricView } from "../../daemon/agent/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { ServiceAddress } from "../../overlay/index.ts";
+import { everyPort, type ServiceAddress } from "../../overlay/index.ts";
 import { readServiceTargets } from "../addresses/kernel/service/read-targets.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { InstanceFacts, ServiceFacts, SideFacts } from "./facts.ts";
@@ -104,7 +104,10 @@ async function readService(
   for (const ip of ipsOf(targets)) ofOthers.delete(ip);
   const offers = targets.flatMap((target) => {
     const ip = target.addresses.find((each) => familyOf(each) === familyOf(address));
-    return ip === undefined ? [] : target.ports.map(([front, port]) => ({ front, ip, port }));
+    const dialled = (port: number) => (port === everyPort ? (requestedPort ?? anyPort) : port);
+    return ip === undefined
+      ? []
+      : target.ports.map(([front, port]) => ({ front: dialled(front), ip, port: dialled(port) }));
   });
   const ports = [...new Set(offers.map(({ front }) => front))].toSorted((a, b) => a - b);
   const port = requestedPort ?? ports[0];
@@ -118,3 +121,6 @@ async function readService(
     balanced: balanced.filter((ip) => !ofOthers.has(ip)),
   };
 }
+
+/** The port to trace if the user names none, and the address forwards all. */
+const anyPort = 80;

@@ -225,3 +225,10 @@ test("a running service keeps its address when a tenant adopts it, is lost, and 
     expect(await addressOf("lab-db")).toEqual(first);
   }
 });
+
+test("the name of a Swarm's service gets an address, also if it came before the assigner's start", async () => {
+  const { start, register, addressOf } = await fabric();
+  await register("prod_db.shop.docker", { kind: "container", address: "" });
+  start();
+  expect(await addressOf("prod_db.shop.docker")).toHaveLength(2);
+});

@@ -21,6 +21,7 @@ import {
   encodeServiceRanges,
 } from "../codec.ts";
 import { assignedOffsetKey, serviceAddressPrefix, serviceRangesKey } from "../keys.ts";
+import { parseContainerService } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { type AssignedOffset, freeOffset, offsetsIn, serviceAddressesMax } from "./address-plan.ts";
 import { asksForAddress } from "./balanced-service.ts";
@@ -146,7 +147,11 @@ export class AddressAssigner {
     this.#ranges = await rangesAfter(stored);
     if (stored.join() !== this.#ranges.join())
       await store.txn({ success: [serviceRangesWrite(this.#ranges)] });
-    for (const name of [...registry.serviceNames().keys(), ...this.#assigned.keys()])
+    // The list of services omits internal records.
+    const asking = registry
+      .nodes()
+      .flatMap(({ name }) => registry.servicesOfNode(name).filter(asksForAddress));
+    for (const name of [...asking.map((each) => each.name), ...this.#assigned.keys()])
       this.#dirty.add(name.toLowerCase());
     this.#isLoaded = true;
   }
@@ -179,6 +184,10 @@ export class AddressAssigner {
   #assign(name: string): readonly KeyWrite[] {
     const count = offsetsIn(this.#ranges);
     const max = Math.min(serviceAddressesMax, count);
+    if (this.#exceedsShare(name, max)) {
+      this.#waiting.add(name);
+      return [];
+    }
     const isFull = this.#taken.size >= max;
     const [oldest] = (isFull ? this.#reusableFor(name, max) : []).toSorted(
       (a, b) => (a.goneAtMs ?? 0) - (b.goneAtMs ?? 0),
@@ -193,6 +202,16 @@ export class AddressAssigner {
       : [...drops, this.#put({ name, offset, tenant: this.#identityFor(name) })];
   }
 
+  /** The quotas of tenants refuse no internal record, so such a name only gets no address. */
+  #exceedsShare(name: string, max: number): boolean {
+    const tenant = parseContainerService(name) && this.#identityFor(name);
+    if (!tenant) return false;
+    const used = this.#assigned
+      .values()
+      .filter((each) => each.tenant === tenant && each.goneAtMs === undefined);
+    return used.toArray().length >= Math.ceil(max * tenantShare);
+  }
+
   /** An address passes to another tenant within its holding time only if its tenant has reserved more than its share. */
   #reusableFor(name: string, max: number): readonly AssignedOffset[] {
     const gone = this.#assigned.values().filter(({ goneAtMs }) => goneAtMs !== undefined);
@@ -203,7 +222,10 @@ export class AddressAssigner {
 
   #tenantOf(name: string): TenantRecord | undefined {
     const { tenancy } = this.#options.registry;
-    return tenancy.tenants.get(tenancy.ofName(name) ?? "");
+    const container = parseContainerService(name);
+    return tenancy.tenants.get(
+      (container ? tenancy.ofNetwork(container.network) : tenancy.ofName(name)) ?? "",
+    );
   }
 
   /** Returns the identity of the tenant that has the name now. */

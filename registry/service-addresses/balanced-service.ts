@@ -7,6 +7,8 @@
  *
  * A service with a public address (../public-addresses/service-wish.ts) has an address of its own too.
  *
+ * The tasks of a Swarm's service ask in the internal records of its name, and their address forwards every port.
+ *
  * During a rollout, one instance with the metadata is enough for its network. The address leads to every instance that is
  * not critical and has an IP address, as DNS answers them. The catalog knows no networks, so where instances disagree, it
  * lists the addresses of those that have the metadata, and the nodes decide.
@@ -14,6 +16,7 @@
 import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
 import { furtherAddresses, type NetworkReach } from "../catalog/network-reach.ts";
 import { prefersZone } from "../catalog/preference.ts";
+import { isInternal } from "../internal-records.ts";
 import {
   addressOfNode,
   type CheckStatus,
@@ -65,7 +68,10 @@ export interface BalancedService {
 }
 
 /** Returns undefined for a service without an address of its own. */
-export function balancedService(all: readonly InstanceFacts[]): BalancedService | undefined {
+export function balancedService(named: readonly InstanceFacts[]): BalancedService | undefined {
+  // A client's service with the name of an internal record must not take the connections of containers.
+  const internal = named.filter(({ service }) => isInternal(service));
+  const all = internal.length > 0 ? internal.filter(({ service }) => asksForAddress(service)) : named;
   if (!all.some(({ service }) => asksForAddress(service))) return undefined;
   const families = new Set(all.flatMap((instance) => addressesOf(instance).map(familyOf)));
   const isZoned = all.some(({ service }) => prefersZone(service));
@@ -97,7 +103,7 @@ export function healthyInstance(instance: InstanceFacts): BalancedInstance | und
   const { service, checks } = instance;
   const status = worstStatus(checks);
   const addresses = addressesOf(instance);
-  const ports = [...portMap(service.meta[metaKeys.ports], service)];
+  const ports = portsOf(service);
   if (status === "critical" || addresses.length === 0 || ports.length === 0) return undefined;
   const weight = Math.max(1, status === "warning" ? service.weights.warning : service.weights.passing);
   const further = furtherAddresses(service);
@@ -109,6 +115,12 @@ export function healthyInstance(instance: InstanceFacts): BalancedInstance | und
     ports,
     weight,
   };
+}
+
+/** Port 0 stands for every port. A claim only reserves the address. */
+function portsOf(service: ServiceRecord): BalancedInstance["ports"] {
+  if (!isInternal(service)) return [...portMap(service.meta[metaKeys.ports], service)];
+  return service.address !== "" && asksForAddress(service) ? [[0, 0]] : [];
 }
 
 /** Returns the test whether a public address leads to the instance with this main address. */
@@ -132,7 +144,7 @@ export function asksForAddress(service: ServiceRecord): boolean {
 }
 
 export function asksForPublicAddress(service: ServiceRecord): boolean {
-  return has(service, metaKeys.advertise);
+  return !isInternal(service) && has(service, metaKeys.advertise);
 }
 
 export const metaKeys = {
@@ -142,6 +154,9 @@ export const metaKeys = {
   advertise: "heddle-virtual-advertise",
   wished: "heddle-virtual-advertise-address",
 } as const;
+
+/** The metadata that asks for an address. */
+export const addressRequest = { [metaKeys.address]: "true" } as const;
 
 function has({ meta }: ServiceRecord, key: string): boolean {
   return meta[key]?.toLowerCase() === "true";

@@ -1,6 +1,6 @@
 /**
  * Changes a project as docs/guides/compose.md tells its readers to. Pure. Only the networks differ: Compose creates them with
- * Heddle's drivers (docs/reference/compose.md), so that they have the same names and options as on plain Docker.
+ * Heddle's drivers, so that they have the same names and options as on plain Docker.
  */
 import { type ComposeCase, mapValues } from "./compose-case.ts";
 import type { Network, Project, Service } from "./project.ts";

@@ -7,14 +7,13 @@ import { projectRoot } from "../rules/source-files.ts";
 export const mappedHostname = "mapped-hostname";
 
 /**
- * The rows that need certain versions of Docker, a second project, or a view from outside. The tests `docker-recent-options`
- * and `container-names` have them, and carry out the cures.
+ * The rows that need certain versions of Docker, a confined agent, or a view from outside. The tests `docker-recent-options`,
+ * `container-names` and `differences` have them.
  */
 export const ofOtherTests: readonly string[] = [
   "ipv6-only",
   "interface-name",
-  "internal-names",
-  "other-project",
+  "own-dns",
   "outgoing-address",
   "ignored-option",
 ];
@@ -33,10 +32,8 @@ interface Listed {
 
 /** Returns the rows that begin with an ID. */
 export function listedDifferences(): Map<string, Listed> {
-  const pages = ["guides", "reference"].map((each) =>
-    readFileSync(join(projectRoot, "docs", each, "compose.md"), "utf8"),
-  );
-  const rows = pages.join("").matchAll(/^\| `([^`]+)` \| (problem|remark|none) \|.*\| (.*) \|$/gm);
+  const page = readFileSync(join(projectRoot, "docs/guides/compose.md"), "utf8");
+  const rows = page.matchAll(/^\| `([^`]+)` \| (problem|remark|none) \|.*\| (.*) \|$/gm);
   return new Map(rows.map(([, id = "", kind = "", cure = ""]) => [id, { kind, cure }]));
 }
 

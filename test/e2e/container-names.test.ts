@@ -204,7 +204,7 @@ describe("inside a container", () => {
     await waitFor("its end", () => lookUp(h1, "asker", "brief").length === 0 || undefined);
   });
 
-  test("an internal network has the names of other hosts, or else the status names a cure that gives them", async () => {
+  test("an internal network has the names of other hosts", async () => {
     fabric.ask(
       h1,
       "network",
@@ -219,41 +219,37 @@ describe("inside a container", () => {
     fabric.ask(h1, "wait");
     run(h1, "shut-in", "inner");
     run(h2, "vault", "inner");
-    const finds = () => lookUp(h1, "shut-in", "vault.").length === 1;
-    const isReported = () =>
-      componentsOf(h1).some(({ problems }) =>
-        problems?.some(({ summary }) => /internal networks .*: shut-in$/.test(summary)),
-      );
-    // Which of them happens depends on the machine's Docker.
-    await waitFor("the name or a report", () => finds() || isReported());
-    docker(h1, "network", "connect", "back", "shut-in");
-    await expect.poll(() => [finds(), isReported()]).toEqual([true, false]);
+    await expect.poll(() => lookUp(h1, "shut-in", "vault.")).toEqual([addressOf(h2, "vault", "inner")]);
   });
 
   test.each([
     ["one of Heddle's networks", "back"],
     ["one of Docker's bridges", "proxy"],
-  ])("the status names a container that another project's service misleads in %s", async (_, shared) => {
-    if (shared === "proxy") docker(h1, "network", "create", shared);
-    const service = (host: Host, project: string, name: string, network: string) => {
-      const labels = [`project=${project}`, `service=${name}`].map(
-        (each) => `--label=com.docker.compose.${each}`,
-      );
-      run(host, `${project}-${name}-1`, network, `--network-alias=${name}`, ...labels);
-    };
-    service(h1, "blog", "front", "shop");
-    docker(h1, "network", "connect", shared, "blog-front-1");
-    service(h2, "blog", "app", "shop");
-    service(h1, "wiki", "app", shared);
-    await expect.poll(differences).toMatch(/another project's container .*: blog-front-1 \(app\)/);
-    expect(lookUp(h1, "blog-front-1", "app")).toEqual([addressOf(h1, "wiki-app-1", shared)]);
+  ])(
+    "a project keeps its name beside another project's container of the same host in %s",
+    async (_, shared) => {
+      if (shared === "proxy") docker(h1, "network", "create", shared);
+      const service = (host: Host, project: string, name: string, network: string) => {
+        const labels = [`project=${project}`, `service=${name}`].map(
+          (each) => `--label=com.docker.compose.${each}`,
+        );
+        run(host, `${project}-${name}-1`, network, `--network-alias=${name}`, ...labels);
+      };
+      service(h1, "blog", "front", "shop");
+      docker(h1, "network", "connect", shared, "blog-front-1");
+      service(h2, "blog", "app", "shop");
+      service(h1, "wiki", "app", shared);
+      const found = () => lookUp(h1, "blog-front-1", "app.");
+      await expect.poll(found).toEqual([addressOf(h2, "blog-app-1", "shop")]);
+      expect(lookUp(h1, "blog-front-1", "wiki-app-1.")).toEqual([addressOf(h1, "wiki-app-1", shared)]);
+      expect(differences()).not.toContain("blog-front-1");
 
-    docker(h1, "network", "disconnect", shared, "wiki-app-1");
-    await expect.poll(differences).not.toContain("blog-front-1");
-    expect(lookUp(h1, "blog-front-1", "app")).toEqual([addressOf(h2, "blog-app-1", "shop")]);
-    docker(h1, "rm", "-f", "blog-front-1", "wiki-app-1");
-    docker(h2, "rm", "-f", "blog-app-1");
-  });
+      docker(h2, "kill", "blog-app-1");
+      await expect.poll(found).toEqual([]);
+      docker(h1, "rm", "-f", "blog-front-1", "wiki-app-1");
+      docker(h2, "rm", "-f", "blog-app-1");
+    },
+  );
 
   test("a network is refused for options without effect, until they are removed", async () => {
     fabric.ask(h1, "network", "create", "mail", "--pool", "10.12.0.0/16");

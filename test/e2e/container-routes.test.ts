@@ -162,9 +162,17 @@ test("the first connection of a Docker container takes the route of its second n
   const netns = netnsOf("first");
   const { ipv4 } = lab.inspect(h1, "shop", "first");
   expect(inside(netns, "ip", "route", "get", "198.51.100.1")).toContain(`src ${ipv4}`);
-  await expect.poll(() => inside(netns, "ip", "route"), commandPoll).not.toContain(range);
+  await expect.poll(() => inside(netns, "ip", "route"), commandPoll).not.toContain("198.51.100.");
   expect(inside(netns, "ip", "route", "get", "198.51.100.1")).toContain(`src ${ipv4}`);
+});
 
-  // The agent adds nothing to a container with one network, so this route precedes the start.
-  expect(docker("run", "--rm", "--network", "shop", image, "/bin/busybox", "ip", "route")).toContain(range);
+test("a route leaves nothing in a container with one network, and a container keeps its own route to the range", async () => {
+  docker("run", "-d", "--network", "shop", "--name", "single", image, "/bin/busybox", "sleep", "600");
+  await expect.poll(() => inside(netnsOf("single"), "ip", "route"), commandPoll).not.toContain("198.51.100.");
+
+  docker("run", "-d", "--network", "app", "--name", "vpn", image, "/bin/busybox", "sleep", "600");
+  const netns = netnsOf("vpn");
+  inside(netns, "ip", "route", "add", "198.51.100.0/24", "dev", "eth0");
+  docker("network", "connect", "shop", "vpn");
+  await expect.poll(() => inside(netns, "ip", "route", "get", "198.51.100.1"), commandPoll).toContain("eth0");
 });

@@ -121,7 +121,7 @@ const samples: Readonly<Record<string, Sample>> = {
       crowdedTable([{ direction: isOdd ? "from" : "to", ranges: [otherPool] }], { pools: [pool], nodes: [] }),
     ],
   },
-  "containers with their own DNS": { tables: () => [ownDnsTable] },
+  "containers with their own DNS": { tables: () => [ownDnsTable(["db", "a-long-alias.example.org"])] },
   peers: {
     tables: (isOdd) => [
       routerFilter(

@@ -33,10 +33,19 @@ export class DockerFabric {
   readonly #engines: ReadonlyMap<Host, Engine>;
 
   /** `flags` and `release` are the options of each engine. */
-  constructor(hostCount: number, flags: readonly string[] = [], release?: EngineOptions["release"]) {
+  constructor(
+    hostCount: number,
+    flags: readonly string[] | ((host: Host) => readonly string[]) = [],
+    release?: EngineOptions["release"],
+  ) {
     this.hosts = Array.from({ length: hostCount }, (_, i) => this.lab.addHost(`h${i + 1}`, i + 1));
     this.fabric = new Fabric(this.host(0));
-    this.#engines = new Map(this.hosts.map((host) => [host, new Engine(host, { flags, release })]));
+    this.#engines = new Map(
+      this.hosts.map((host) => [
+        host,
+        new Engine(host, { flags: typeof flags === "function" ? flags(host) : flags, release }),
+      ]),
+    );
   }
 
   host(index: number): Host {

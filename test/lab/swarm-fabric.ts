@@ -85,12 +85,28 @@ export class SwarmFabric extends DockerFabric {
     return status === 0 ? stdout.trim() : undefined;
   }
 
+  /** Returns the command that asks Docker's resolver of a container for the IPv4 addresses of a name. */
+  digIn(host: Host, container: string, ...args: readonly string[]): string[] {
+    const pid = this.docker(host, "inspect", "-f", "{{.State.Pid}}", container);
+    return ["nsenter", "-n", "-t", pid, "dig", "+short", "@127.0.0.11", ...args];
+  }
+
+  resolve(host: Host, container: string, name: string): string[] {
+    return (
+      host.tryRun(this.digIn(host, container, "+tries=1", name)).stdout.match(/^[\d.]+$/gm) ?? []
+    ).toSorted();
+  }
+
   problems(host: Host) {
     return componentsOf(host).flatMap((row) => row.problems ?? []);
   }
 
   /** As `waitFor`, with the state of all tasks in its error. */
-  until<T>(what: string, probe: () => T | undefined, timeoutMs = swarmWaitMs): Promise<T> {
+  until<T>(
+    what: string,
+    probe: () => Promise<T | undefined> | T | undefined,
+    timeoutMs = swarmWaitMs,
+  ): Promise<T> {
     return waitFor(what, probe, timeoutMs).catch((error: unknown) => {
       const ask = (...args: readonly string[]) => this.engine(this.manager).tryDocker(...args).stdout;
       const services = ask("service", "ls", "-q").split("\n").filter(Boolean);

@@ -19,7 +19,15 @@ const row = () => lab.fabric.component(h1, "docker differences");
 const addressIn = (nslookup: string) => /Name:.*\nAddress: (\S+)/.exec(nslookup)?.[1];
 const lookUp = (container: string, name: string, ...server: readonly string[]) =>
   addressIn(engine.tryDocker("exec", container, "/bin/nslookup", "-type=a", `${name}.`, ...server).stdout);
-const hasTable = () => h1.run(["nft", "list", "tables"]).includes("heddle_own_dns");
+const nft = (container: string, command: string) =>
+  h1.run([
+    "nsenter",
+    "--net",
+    `--target=${engine.docker("inspect", "-f", "{{.State.Pid}}", container)}`,
+    "nft",
+    command,
+  ]);
+const hasTable = (container: string) => nft(container, "list tables").includes("heddle_own_dns");
 
 beforeAll(async () => {
   [outside] = await Promise.all([OutsideNames.start(lab.lab), lab.fabric.startServer()]);
@@ -32,10 +40,10 @@ beforeAll(async () => {
 
 afterAll(() => lab.dispose());
 
-test("a host without such a container diverts nothing", async () => {
+test("another container is diverted only during its start", async () => {
   lab.run(h1, "shop", "usual");
   await expect.poll(() => lookUp("usual", "db"), polling).toBe(db);
-  expect(hasTable()).toBe(false);
+  await expect.poll(() => hasTable("usual"), polling).toBe(false);
 });
 
 test("a container finds another host's container, and its server gets only the other names", async () => {
@@ -65,6 +73,7 @@ test("the very first query of a starting container gets its answer", () => {
       ).stdout,
     );
   for (let count = 0; count < 3; count++) expect(first("db.", `--dns=${outsideDns}`)).toBe(db);
+  expect(first("db.", "--dns-opt=ndots:2")).toBe(db);
   expect(first("api.example.org.", `--dns=${outsideDns}`)).toBe(api);
   // A server that is not the container's own keeps its own answers.
   expect(first("api.example.org.", "--dns=169.254.1.1", outsideDns)).toBe(api);
@@ -84,7 +93,7 @@ test("a query that the agent passes on does not leave the container's network", 
     "10.51.0.0/16",
     "other",
   );
-  const { ipv4: server } = lab.run(h1, "other", "server", "--label", "heddle.accept=own-dns");
+  const { ipv4: server } = lab.run(h1, "other", "server");
   const pid = engine.docker("inspect", "-f", "{{.State.Pid}}", "server");
   const flags = ["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--address=/private.test/192.0.2.7"];
   h1.start(["nsenter", `--target=${pid}`, "--net", "dnsmasq", ...flags]);
@@ -96,20 +105,32 @@ test("a query that the agent passes on does not leave the container's network", 
   expect(lookUp("member", "db")).toBeUndefined();
 });
 
-test("a server on loopback is a problem, unless the container's label accepts it", async () => {
-  lab.run(h1, "shop", "content", "--dns", "127.0.0.1", "--label", "heddle.accept=ndots, own-dns");
+test("a container whose server is on loopback finds them too", () => {
   lab.run(h1, "shop", "selfish", "--dns", "127.0.0.1");
-  await expect.poll(row, polling).toMatchObject({
-    state: "degraded",
-    summary: expect.stringMatching(/: selfish; .*`heddle\.accept=own-dns`$/),
-  });
-  engine.docker("rm", "-f", "selfish");
-  await expect.poll(row, polling).toBeUndefined();
-  expect(lab.fabric.component(h1, "docker")?.state).toBe("ok");
+  expect(lookUp("selfish", "db")).toBe(db);
+  expect(row()).toBeUndefined();
+});
+
+test("a container in one of Docker's bridges hides that of another host", async () => {
+  engine.docker("network", "create", "local");
+  engine.docker("network", "connect", "local", "selfish");
+  engine.docker(
+    "run",
+    "-d",
+    "--name=near",
+    "--network=local",
+    "--network-alias=db",
+    image,
+    "/bin/sleep",
+    "600",
+  );
+  await expect.poll(() => lookUp("selfish", "db"), polling).toBe(lab.inspect(h1, "local", "near").ipv4);
+  engine.docker("rm", "-f", "near");
+  await expect.poll(() => lookUp("selfish", "db"), polling).toBe(db);
 });
 
 test("the names return after the table is deleted", async () => {
-  h1.run(["nft", "delete table inet heddle_own_dns"]);
+  nft("app", "delete table inet heddle_own_dns");
   await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
 });
 
@@ -120,28 +141,11 @@ test("a container keeps its own server while the agent is dead, and all names re
   await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
 });
 
-test("the diversion lasts while such a container is stopped, and ends for good when the last is removed", async () => {
-  engine.docker("rm", "-f", "member", "foreign", "content");
-  engine.docker("stop", "-t0", "app");
+test("a container has its own server from the moment that the agent stops", async () => {
   await agent.stop();
+  const pid = engine.docker("inspect", "-f", "{{.State.Pid}}", "app");
+  const dig = ["dig", "+short", "+tries=1", "@127.0.0.11", "api.example.org"];
+  expect(h1.run(["nsenter", "--net", `--target=${pid}`, ...dig]).trim()).toBe(api);
+  // The removal of a container needs the driver.
   agent = await lab.startAgent(h1);
-  lab.run(h1, "shop", "later");
-  expect(hasTable()).toBe(true);
-  engine.docker("rm", "app");
-  await expect.poll(hasTable, polling).toBe(false);
-  await agent.stop();
-  agent = await lab.startAgent(h1);
-  engine.docker("restart", "-t0", "later");
-  expect(hasTable()).toBe(false);
-  lab.run(h1, "shop", "app", "--dns", outsideDns);
-  await expect.poll(() => lookUp("app", "db"), polling).toBe(db);
-});
-
-test("a purge removes the table that a killed agent has left", async () => {
-  engine.docker("rm", "-f", "usual", "server", "later");
-  engine.docker("stop", "-t0", "app");
-  await agent.killHard();
-  expect(hasTable()).toBe(true);
-  h1.run(h1.heddle("down", "--purge", "--yes", "--data-dir", h1.dataDir));
-  expect(hasTable()).toBe(false);
 });

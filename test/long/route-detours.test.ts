@@ -109,14 +109,14 @@ describe("a client that reaches its first gateway through a relay", { timeout: 1
     expect(stdout.split("10.0.5.2 ").length).toBeGreaterThan(50);
 
     const session = await (await Sessions.serve(site.db)).open(secret.container, lan.db4);
-    await site.cluster.fabric.agent(far).killHard();
-    await site.cluster.fabric.agent(near).killHard();
+    // The first gateway has become a client of the spare too.
+    for (const host of [far, s1, near]) await site.cluster.fabric.agent(host).killHard();
     near.run(["sh", "-c", "nft flush ruleset; conntrack -F; while ip rule delete protocol 72; do :; done"]);
     const idle = () => !s2.run(["nft", "list", "table", "inet", "heddle"]).includes("{ ip expires");
     await waitFor("the spare to seem unused", idle);
     await site.cluster.startAgent(near);
     expect(gatewayOf(near), "the relay after a reboot").toBe("s2");
-    await site.cluster.startAgent(far);
+    for (const host of [far, s1]) await site.cluster.startAgent(host);
     await site.cluster.connected();
     await site.change("wait");
     expect([near, far].map(gatewayOf)).toEqual(["s2", "s2"]);

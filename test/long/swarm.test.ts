@@ -37,7 +37,7 @@ async function servedOnlyBy(host: Host): Promise<void> {
   const client = await lab.task(h1, "client");
   await lab.until(`web to be served by ${host.name}`, () => {
     const [task = "none", other] = lab.tasks(host, "web");
-    return !other && lookUp(h1, client, "web").length === 1 && lab.get(h1, client, "web") === task;
+    return !other && lookUp(h1, client, "tasks.web").length === 1 && lab.get(h1, client, "web") === task;
   });
 }
 
@@ -123,7 +123,7 @@ test("tasks on the manager and on a worker call each other by the names of their
   const web = await lab.task(h2, "web");
   for (const name of ["tasks.web", "web.shop.docker.heddle", "web.service.consul"])
     await expect.poll(() => lab.get(h1, client, name)).toBe(web);
-  expect(lookUp(h2, web, "client")).toHaveLength(1);
+  expect(lookUp(h2, web, "tasks.client")).toHaveLength(1);
 });
 
 test("single containers reach a service, in the Swarm and outside of it", async () => {
@@ -165,14 +165,7 @@ test("a stack's tasks have their aliases, publish ports in host mode, and obey p
     .poll(() => heddle("flows", "--network", "shop").stdout)
     .toMatch(/client\.1\.\S+.*app_api\.1\./);
 
-  await expect
-    .poll(() => lab.problems(h1))
-    .toMatchObject([{ summary: expect.stringMatching(/registers nothing.*: app_api$/) }]);
-  update("--container-label-add=heddle.service=api", "app_api");
-  await expect.poll(() => lab.problems(h1)).toEqual([]);
   await expect.poll(() => lookUp(h1, client, "api.service.consul")).toHaveLength(1);
-  update("--label-add=traefik.enable=true", "app_api");
-  await expect.poll(() => lab.problems(h1)).toMatchObject([{ code: "traefik-labels-unused" }]);
   docker("stack", "rm", "app");
   await expect.poll(() => lab.tasks(h2, "app_api")).toEqual([]);
 });

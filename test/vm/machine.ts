@@ -10,6 +10,7 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { build, type Plugin } from "esbuild";
 import { shellWord } from "../../base/text/index.ts";
 import { run } from "../lab/command.ts";
@@ -27,13 +28,16 @@ export interface Extras {
   readonly folders?: readonly string[];
   /** Every program gets it. */
   readonly argument?: string;
+  readonly timeoutMs?: number;
+  /** Gets each line of the output at once. */
+  readonly onLine?: (line: string) => void;
 }
 
 /** Runs the programs of this folder in turn and prints their output. Returns false if one of them fails. */
 export async function runInMachine(
   kernel: DebianKernel,
   programs: readonly string[],
-  { folders = [], argument }: Extras = {},
+  { folders = [], argument, timeoutMs = runMaxMs, onLine }: Extras = {},
 ): Promise<boolean> {
   const shared = [...alwaysShared, ...folders];
   const directory = mkdtempSync(join(tmpdir(), "heddle-vm-"));
@@ -56,10 +60,11 @@ export async function runInMachine(
     ];
     const qemu = spawn("qemu-system-x86_64", args, {
       stdio: ["ignore", "pipe", "inherit"],
-      timeout: runMaxMs,
+      timeout: timeoutMs,
     });
     let output = "";
     qemu.stdout.on("data", (data) => (output += data)).pipe(process.stdout);
+    if (onLine) createInterface(qemu.stdout).on("line", onLine);
     await once(qemu, "close");
     return output.includes(passed);
   } finally {

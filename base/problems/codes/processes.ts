@@ -40,9 +40,9 @@ export const processProblems = {
       summary: `${dockerNetwork(facts)} may be more open than its options ask, because the agent cannot read them from the engine`,
       fix: "start the agent once with `--docker SOCKET` while Docker runs",
     }),
-    swarmLabel: ({ names }: Listed<"names">) => ({
-      summary: `the label heddle.service of Swarm's services registers nothing, because their containers lack it: ${someOf(names)}`,
-      fix: "set Heddle's labels with `docker service update --container-label-add`, or in a stack file under `labels` instead of `deploy.labels`",
+    swarmLabels: ({ names, max }: Listed<"names"> & Counted<"max">) => ({
+      summary: `the deploy.labels of ${someOf(names)} exceed ${max} bytes, so they have no effect, and policies that select by labels close new tasks`,
+      fix: "use a file of Traefik for long settings",
     }),
   }),
   /** The process recently ran out of file descriptors. */

@@ -29,8 +29,13 @@ function isOwn(scope: MachineView, service: ServiceRecord): boolean {
   const container = parseContainerService(name.toLowerCase());
   if (!isInternal(service)) return scope.ownsName(name) && !container;
   if (Object.keys(taggedAddresses).length > 0) return false;
-  if (address === "")
-    return container?.name === dottedNamesList ? scope.ownsNetworkNamed(container.network) : isNodeFact(name);
+  // A list or a claim. With tags, a claim could become the reverse name of the node.
+  if (address === "" && container)
+    return (
+      scope.ownsNetworkNamed(container.network) &&
+      (container.name === dottedNamesList || !service.tags?.length)
+    );
+  if (address === "") return isNodeFact(name);
   const network = scope.ownNetworkAt(address)?.toLowerCase();
   return network !== undefined && (container?.network === network || peerGroupOf(name) !== undefined);
 }

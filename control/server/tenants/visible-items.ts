@@ -12,6 +12,7 @@ import { ipamKeys, type StaticClaim } from "../../../ipam/index.ts";
 import {
   heldNamesPrefix,
   isInternal,
+  isSwarmServicesList,
   networkPoliciesPrefix,
   parseContainerService,
   publicAddressPrefix,
@@ -62,6 +63,7 @@ function instanceForDns(scope: MachineView, json: string): string {
 /** Takes the name of a service, of a query, or of a container's record. */
 function hidesRecord(scope: MachineView, name: string): boolean {
   const container = parseContainerService(name.toLowerCase());
+  if (container && isSwarmServicesList(name)) return !scope.ownsNetworkNamed(container.network);
   return container ? scope.hidesNetwork(container.network) : scope.hidesName(name);
 }
 

@@ -22,7 +22,7 @@ import {
   isDockerOwner,
   isNodeGateway,
 } from "../../../plugins/index.ts";
-import { composeLabels } from "../../../registry/index.ts";
+import { projectOf } from "../../../registry/index.ts";
 import { parseRecord, type Store, type Write } from "../../../store/index.ts";
 import type { AddressUse } from "../../process/address-messages.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
@@ -48,6 +48,7 @@ export interface InspectedContainer {
   readonly id: string;
   readonly name: string;
   readonly labels?: Readonly<Record<string, string>>;
+  readonly pid?: number;
   readonly hasGateway?: true;
   readonly resolvConfPath?: string;
   readonly attachments: readonly {
@@ -63,6 +64,8 @@ export interface InspectedContainer {
 interface DockerName extends DockerClient {
   readonly id: string;
   readonly name: string;
+  /** In the engine's pid namespace. */
+  readonly pid?: number | undefined;
   /** One of its networks, which may be a bridge of Docker, leads to the outside. */
   readonly hasGateway?: true | undefined;
   readonly resolvConfPath?: string | undefined;
@@ -164,10 +167,10 @@ export class ContainerNames {
   }
 
   /** Records the name of a Docker container, also after a rename, and drops the names of released addresses. */
-  learn({ id, name, labels, hasGateway, resolvConfPath, attachments }: InspectedContainer): void {
+  learn({ id, name, pid, labels, hasGateway, resolvConfPath, attachments }: InspectedContainer): void {
     const { ipam, journal, isInternal, onFailure } = this.#options;
     const writes: Write[] = [];
-    const project = labels?.[composeLabels.project]?.slice(0, containerNameCharsMax);
+    const project = projectOf(labels)?.slice(0, containerNameCharsMax);
     const networks = inSearchOrder(attachments, isInternal);
     const links = attachments.flatMap((each) => each.links ?? []);
     for (const ip of attachments.flatMap(({ addresses }) => addresses)) {
@@ -176,6 +179,7 @@ export class ContainerNames {
       const entry = {
         id,
         name: name.slice(0, containerNameCharsMax),
+        pid,
         project,
         networks,
         links,

@@ -53,7 +53,7 @@ export function untrustedNodes(view: Fabric, self: string): Untrusted {
 }
 
 /** Returns a function for the prefixes of a node, without the static addresses that other nodes hold within its blocks. */
-function exclusivePrefixes({ prefixes }: Fabric): (node: string) => Cidr[] {
+export function exclusivePrefixes({ prefixes }: Pick<Fabric, "prefixes">): (node: string) => Cidr[] {
   const isAddress = (cidr: Cidr) => cidrPrefix(cidr) === familyBits(cidrFamily(cidr));
   const statics = Map.groupBy(
     [...prefixes].flatMap(([node, held]) =>

@@ -11,6 +11,7 @@ import { detach } from "../../../base/defects/index.ts";
 import { faultOf, isFabricError } from "../../../base/errors/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import {
+  type BeforeDocker,
   type CatalogReader,
   type ClientLocation,
   type ContainerDirectory,
@@ -122,9 +123,9 @@ export class DnsService {
     return this.#host.explain(question);
   }
 
-  /** Returns the reply if a query that was meant for another server asks for a container. */
-  answerForContainer(query: Uint8Array, client: Ip): Promise<Uint8Array | undefined> {
-    return (this.#gateway ?? this.#host).answerForContainer(query, client);
+  /** Returns the reply if Heddle answers a query that was meant for Docker's resolver. */
+  answerForContainer(query: Uint8Array, client: Ip, rules: BeforeDocker): Promise<Uint8Array | undefined> {
+    return (this.#gateway ?? this.#host).answerForContainer(query, client, rules);
   }
 
   components(): readonly ComponentStatus[] {

@@ -9,13 +9,15 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { AddressHost, ContainerDirectory, NameHolder } from "../../../dns/index.ts";
+import { containerServiceName } from "../../../registry/index.ts";
 import type { AddressUse } from "../../process/address-messages.ts";
+import type { BalancedAddresses } from "./hooks.ts";
 import type { ViewCatalog } from "./view-catalog.ts";
 
 export const startingLimits = {
-  /** Time that a query waits for the name of a starting container. Docker's resolver gives up after 4 s. */
+  /** Time that a query waits for the name of a starting container, or the address of a new Swarm service. Docker's resolver gives up after 4 s. */
   nameWaitMs: 3000,
-  /** Time that a reverse query waits for containers that start on the client's node, and may have the same name. */
+  /** Time that a query waits for containers that start on the client's node, and may have the same name. */
   localWaitMs: 750,
   /** Queries that wait so, per network; further reverse queries get SERVFAIL. */
   waitingPerNetworkMax: 256,
@@ -33,6 +35,9 @@ export interface FabricContainersOptions {
   readonly hostOf: (ip: Ip) => AddressHost | undefined;
   /** Asks the node of the address, which may be this one. Undefined: ask again. */
   readonly useOf: (node: string, ip: Ip) => Promise<AddressUse | undefined>;
+  readonly balanced?: BalancedAddresses | undefined;
+  /** Resolves with true when a container of this node reaches these addresses through the network, and with false if it never will. */
+  readonly leadTo?: (addresses: readonly Ip[], network: string, client: Ip) => Promise<boolean>;
 }
 
 export class FabricContainers implements ContainerDirectory {
@@ -48,6 +53,17 @@ export class FabricContainers implements ContainerDirectory {
   async holders(name: string, network: string): Promise<readonly NameHolder[]> {
     const { views, node } = this.#options;
     return views.holders(name, network, node);
+  }
+
+  async stableAddresses(name: string, network: string, client: Ip): Promise<readonly Ip[]> {
+    const { balanced, leadTo } = this.#options;
+    if (!balanced || !leadTo) return [];
+    const read = () => balanced(containerServiceName(name, network));
+    if (!read()) await this.#until(network, startingLimits.nameWaitMs, async () => read() !== undefined);
+    const addresses = read();
+    // A client such as nginx would keep the addresses of the tasks for good.
+    if (!addresses) throw unknown(name, "the service has no address yet");
+    return addresses.length > 0 && (await leadTo(addresses, network, client)) ? addresses : [];
   }
 
   hostOf(ip: Ip): AddressHost | undefined {

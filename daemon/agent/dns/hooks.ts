@@ -7,6 +7,8 @@ export interface DnsHooks {
   readonly lookupGuard?: LookupGuard;
   /** Answers leave out the instances at these addresses. The part `catalog` reads it. */
   readonly unreachable?: UnreachableAddresses;
+  /** The parts `dns` and `swarm services` read it. */
+  readonly balancedAddresses?: BalancedAddresses;
   /** Containers of this host that are in no network of the fabric. The part `dns` reads it. */
   readonly guests?: GuestClients;
   /** Returns true while the rights of the agent's token are still to come, so that hidden names are no problem. Any part may have it. */
@@ -26,3 +28,6 @@ export interface UnreachableAddresses {
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
+
+/** Returns the addresses of a service that this node balances; undefined while the service has none. */
+export type BalancedAddresses = (service: string) => readonly Ip[] | undefined;

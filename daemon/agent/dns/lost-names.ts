@@ -49,8 +49,9 @@ export class LostNames {
     if (sibling) this.#asked.delete(sibling.service);
   }
 
-  missed(service: string): void {
-    if (!this.#known.has(service) || this.#siblingBefore(service, false)?.isFound) return;
+  /** @param isKnown the name is no typing error, even if this node has never found it */
+  missed(service: string, isKnown = this.#known.has(service)): void {
+    if (!isKnown || this.#siblingBefore(service, false)?.isFound) return;
     const nowMs = this.#clock.monotonicMs();
     const { sinceMs = this.#clock.wallMs(), firstMs = nowMs } = this.#asked.get(service) ?? {};
     if (this.#asked.has(service) || this.#asked.size < observationLimits.askedNamesMax)

@@ -4,7 +4,7 @@ import { detach } from "../../../base/defects/index.ts";
 import { socketKeeper } from "../../../base/files/index.ts";
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults, loadNamingSchemes } from "../../../dns/index.ts";
 import { containerNetworks, isDockerOwner } from "../../../plugins/index.ts";
-import { containerServiceName } from "../../../registry/index.ts";
+import { containerServiceName, isInternal } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import { lostNamesShare } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
@@ -13,6 +13,7 @@ import type { RightsNow } from "../connection/rights-now.ts";
 import { rightsPart } from "../connection/rights-part.ts";
 import { hostsOfServers } from "../connection/server-connection.ts";
 import { containerNamesPart, dottedNamesPart } from "../containers/part.ts";
+import type { ServiceRoutes } from "../containers/service-routes.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { ownRecordsPart } from "../own-records/part.ts";
@@ -52,7 +53,8 @@ export const catalogPart = agentPart({
       serve: async () => catalog.warm(await cache.list()),
       report() {
         // Docker answers for the containers of its own host, so the first question comes after their end.
-        for (const { name } of registrations.state.services()) lookups.exists(name.toLowerCase());
+        for (const each of registrations.state.services())
+          if (!isInternal(each) || each.address !== "") lookups.exists(each.name.toLowerCase());
         const lost = lookups.list();
         for (const { name, network } of lost)
           if (!logged.has(name))
@@ -87,6 +89,8 @@ export const dnsPart = agentPart({
     const { options, clock, log, teardown, parts } = context;
     const [guard] = parts.earlier("lookupGuard");
     const [guests] = parts.earlier("guests");
+    const [balanced] = parts.earlier("balancedAddresses");
+    let routes: Promise<ServiceRoutes> | undefined;
     const networksAt = containerNetworks(dataplane.endpoints);
     const networksOf = (ip: Ip) => {
       const lease = dataplane.ipam.leaseAt(ip);
@@ -159,6 +163,13 @@ export const dnsPart = agentPart({
           views,
           hostOf: (ip) => locations.hostOf(ip),
           useOf: async (holder, ip) => (holder === node.name ? containers.useOf(ip) : uses.of(holder, ip)),
+          balanced,
+          async leadTo(addresses, network, client) {
+            routes ??= import("../containers/service-routes.ts").then(
+              ({ ServiceRoutes }) => new ServiceRoutes(context.kernel, dataplane, containers),
+            );
+            return (await routes).leadTo(addresses, network, client);
+          },
         }),
         isConfined: (ip) => {
           const joined = networksOf(ip);

@@ -3,7 +3,12 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { CatalogChange, ContactState } from "../../../dns/index.ts";
-import { containerNameKind, containerServiceName, syncCheckId } from "../../../registry/index.ts";
+import {
+  containerNameKind,
+  containerServiceName,
+  primaryNameTag,
+  syncCheckId,
+} from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ViewCatalog } from "./view-catalog.ts";
 
@@ -246,4 +251,23 @@ test("the name of a container is left out until its returning node has synced", 
   const items = [item("10.1.0.2", []), item("10.1.1.2", [{ id: syncCheckId, status: "critical" }])];
   views.contents.set(`service/${containerServiceName("db", "web")}`, new Map(items));
   expect(await catalog.container("db", "web", "dc1")).toEqual(["10.1.0.2"]);
+});
+
+test.each([
+  ["a server", { connected: false, lastContactMs: 0 }],
+  ["the store", { connected: true, storeSilentMs: 1000 }],
+])("a local container's own name does not wait for %s, but its alias does", async (_, state) => {
+  const apply = (view: string) => {
+    const tags = view.startsWith("service/db-1.") ? [primaryNameTag] : [];
+    const service = { kind: containerNameKind, address: "10.1.0.2", meta: {}, tags };
+    return new Map([["own", { service, checks: [] }]]);
+  };
+  const own = { apply, hasContainer: () => true, onChange: () => () => undefined };
+  catalog = new ViewCatalog(views, clock, "dc1", { own });
+  views.setState(state);
+  expect(catalog.container("db-1", "web", "dc1")).toEqual(["10.1.0.2"]);
+  const byAlias = catalog.container("db", "web", "dc1");
+  expect(byAlias).toBeInstanceOf(Promise);
+  await clock.advance(2000);
+  expect(await byAlias).toEqual(["10.1.0.2"]);
 });

@@ -41,12 +41,14 @@ import {
 } from "../../../dns/index.ts";
 import {
   addedNameTag,
+  balancedAsMeta,
   containerNameKind,
   containerServiceName,
   parseContainerService,
   peerGroupOf,
   primaryNameTag,
   projectMeta,
+  taskNameTag,
 } from "../../../registry/index.ts";
 import { instancesOf, isUpAndSynced, nodeOf } from "../../process/view-answers.ts";
 import { startingName } from "../containers/starting-containers.ts";
@@ -153,7 +155,7 @@ export class ViewCatalog implements CatalogReader {
 
   service(name: string): MaybePromise<readonly ServiceInstance[] | undefined> {
     return this.#read(`service/${name}`, { kind: "service", name }, (items) => {
-      this.#noteLookup(name, items);
+      this.#noteLookup(name, items.size > 0);
       return items.size === 0 ? undefined : instancesOf(items, this.#unreachableAt);
     });
   }
@@ -193,10 +195,19 @@ export class ViewCatalog implements CatalogReader {
   ): MaybePromise<readonly Ip[]> {
     const serviceName = containerServiceName(name, network);
     return this.#read(`service/${serviceName}`, { kind: "container", name, network }, (items) => {
-      this.#noteLookup(serviceName, items);
       const all = [...items.values()] as ServiceViewItem[];
       const own = project ? all.filter(({ service }) => service.meta[projectMeta] === project) : [];
-      return addressesOf(own.length > 0 ? own : all);
+      const isPlain = ({ service }: ServiceViewItem) =>
+        !service.meta[projectMeta] && !service.tags.includes(taskNameTag);
+      const runs = ({ service }: ServiceViewItem) => service.address !== "";
+      // A claim keeps the name from other projects, but not from a container of `docker run`.
+      const chosen = own.length === 0 ? all : own.some(runs) ? own : all.filter(isPlain);
+      const exists = chosen.some(runs);
+      // Under the short name, the lookups of the other project would end the report.
+      if (!exists && all.some(runs))
+        this.#lookups?.missed(containerServiceName(`${project}-${name}`.toLowerCase(), network), true);
+      else this.#noteLookup(serviceName, exists);
+      return addressesOf(chosen);
     });
   }
 
@@ -210,6 +221,10 @@ export class ViewCatalog implements CatalogReader {
         isLocal: item.node.name === node,
         isUp: isUpAndSynced(item),
         project: item.service.meta[projectMeta],
+        address: item.service.address,
+        isClaim: item.service.address === "",
+        isTask: item.service.tags.includes(taskNameTag),
+        balancedAs: item.service.meta[balancedAsMeta],
       })),
     );
   }
@@ -323,6 +338,7 @@ export class ViewCatalog implements CatalogReader {
       if (!handle.confirmed) this.#age.noteAge(handle.ageMs());
       return read(items());
     }
+    if (!this.#isCurrent && this.#isOfLocalContainer(view, change)) return read(items());
     const isCutOff = !handle.ready && !connected && this.#age.sinceMs !== undefined;
     if (isCutOff && items().size > 0) return read(items());
     // A client in several networks looks into each, and must not wait on its way to the one that has the container.
@@ -340,9 +356,19 @@ export class ViewCatalog implements CatalogReader {
     );
   }
 
+  /** Returns true for the address or the own name of a container of this node. For an alias, the next server may know further ones. */
+  #isOfLocalContainer(view: string, { kind }: CatalogChange): boolean {
+    const own = [...(this.#own?.apply(view, new Map()).values() ?? [])];
+    if (kind === "reverse") return own.some((item) => (item as ReverseViewItem).kind === "container");
+    return (
+      kind === "container" &&
+      own.some((item) => (item as ServiceViewItem).service.tags.includes(primaryNameTag))
+    );
+  }
+
   /** Instances that fail, or whose node is down, have problems of their own. A service that fails over needs none here. */
-  #noteLookup(service: string, items: ReadonlyMap<string, unknown>): void {
-    if (items.size > 0) this.#lookups?.found(service);
+  #noteLookup(service: string, exists: boolean): void {
+    if (exists) this.#lookups?.found(service);
     else if (this.federation?.lastPolicy(service) === undefined) this.#lookups?.missed(service);
   }
 

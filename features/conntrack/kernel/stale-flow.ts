@@ -18,7 +18,7 @@ import {
   isWithin,
 } from "../../../base/addr/index.ts";
 import type { Flow } from "../../../kernel/index.ts";
-import type { PublishedPort, ServiceAddress } from "../../../overlay/index.ts";
+import { type PublishedPort, reachedPort, type ServiceAddress } from "../../../overlay/index.ts";
 
 /** The translations that the kernel's rules apply to a new flow. */
 export interface Translations {
@@ -121,7 +121,7 @@ function offers(service: ServiceAddress | undefined, { original }: Flow): boolea
   const family = familyOf(original.destination);
   return (service?.targets ?? []).some(
     ({ addresses, ports }) =>
-      ports.some(([port]) => port === original.destinationPort) &&
+      reachedPort({ ports }, original.destinationPort) !== undefined &&
       addresses.some((ip) => familyOf(ip) === family),
   );
 }
@@ -131,7 +131,7 @@ function leadsToInstance(service: ServiceAddress | undefined, { original, reply 
   return [...(service?.targets ?? []), ...ofNetworks].some(
     ({ addresses, ports }) =>
       addresses.includes(reply.source) &&
-      ports.some(([port, reached]) => port === original.destinationPort && reached === reply.sourcePort),
+      reachedPort({ ports }, original.destinationPort) === reply.sourcePort,
   );
 }
 

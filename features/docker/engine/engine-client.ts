@@ -9,7 +9,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { connectionPool, sendRequest } from "../../../base/http/index.ts";
 import { linesOf, parseJson, readAtMost } from "../../../base/text/index.ts";
-import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
+import { type EngineEvent, parseEvent, parseSwarmEvent, podmanActions, type SwarmEvent } from "./event.ts";
 import { OutputFrames } from "./exec.ts";
 import { itemsOf } from "./json-list.ts";
 import { type EngineLimits, engineLimits } from "./limits.ts";
@@ -221,8 +221,13 @@ export class EngineClient {
     const filters = JSON.stringify({ type: ["container", "network"], event: watchedEvents });
     const since = (sinceMs / 1000).toFixed(9);
     const path = `/events?since=${since}&filters=${encodeURIComponent(filters)}`;
-    const response = await this.#get(path, signal, "stream");
-    return this.#read(response, path, signal);
+    return this.#read(await this.#get(path, signal, "stream"), path, signal, parseEvent);
+  }
+
+  /** On a manager: returns the changes of the Swarm's services and nodes from now on, like `events`. */
+  async swarmEvents(signal: AbortSignal): Promise<AsyncGenerator<SwarmEvent>> {
+    const path = `/events?filters=${encodeURIComponent(JSON.stringify({ type: ["service", "node"] }))}`;
+    return this.#read(await this.#get(path, signal, "stream"), path, signal, parseSwarmEvent);
   }
 
   /**
@@ -260,14 +265,19 @@ export class EngineClient {
     this.#agent.destroy();
   }
 
-  async *#read(response: IncomingMessage, path: string, signal: AbortSignal): AsyncGenerator<EngineEvent> {
+  async *#read<T>(
+    response: IncomingMessage,
+    path: string,
+    signal: AbortSignal,
+    parse: (line: string) => T | undefined,
+  ): AsyncGenerator<T> {
     const assertFits = (bytes: number) => {
       if (bytes > this.#limits.bodyBytesMax) throw eventTooLong(this.#limits.bodyBytesMax);
     };
     try {
       for await (const line of linesOf(response, assertFits)) {
         assertFits(line.length);
-        const event = parseEvent(line.toString());
+        const event = parse(line.toString());
         if (event) yield event;
       }
     } catch (cause) {

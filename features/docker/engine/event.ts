@@ -56,3 +56,14 @@ export function parseEvent(line: string): EngineEvent | undefined {
     atMs: timeNano / 1e6,
   };
 }
+
+export interface SwarmEvent {
+  readonly kind: "service" | "node";
+  readonly id: string;
+}
+
+/** Undefined for an irrelevant or unreadable line. */
+export function parseSwarmEvent(line: string): SwarmEvent | undefined {
+  const { Type: kind, Actor: actor } = eventSchema.safeParse(parseJson(line)).data ?? {};
+  return actor && (kind === "service" || kind === "node") ? { kind, id: actor.ID } : undefined;
+}

@@ -1,37 +1,58 @@
 /**
- * The table that diverts the queries of containers to the agent. Every element of its sets expires, so the queries reach
- * their servers again when the agent is gone.
+ * The table in a container's namespace that takes its queries before Docker's resolver gets them. The element of its set expires,
+ * so Docker answers again when the agent is gone.
  */
-import { type Ip, ipToBytes } from "../../../base/addr/index.ts";
+import { ipToBytes, parseIp } from "../../../base/addr/index.ts";
 import type { TimedElement } from "../../../kernel/index.ts";
-import { baseChain, gateway4, namedSet, regularChain, type Table } from "../../../overlay/index.ts";
+import { baseChain, namedSet, oneGroup, regularChain, type Table } from "../../../overlay/index.ts";
 import { declared } from "../declared.ts";
+import { ownDnsLimits } from "./limits.ts";
 
+export const dnsPort = 53;
 export const logGroup = 7275;
-/** Marks a query that the agent has passed on. A container that imitates it only loses the names of other hosts. */
+/** Marks the packets of the agent. A container that imitates it only gets Docker's answers. */
 export const passedHopLimit = 253;
+export const divertedSet = "diverted";
 
-/** The chain precedes conntrack and NAT. The check of the route keeps a container from asking under another's address. */
-export const ownDnsTable: Table = {
-  ...declared.tables.ownDns,
-  parts: [
-    namedSet("starting", "ipv4_addr; flags timeout"),
-    namedSet("servers", "ipv4_addr . ipv4_addr; flags timeout"),
-    regularChain("divert", [
-      `ip daddr ${gateway4} accept`,
-      `ip ttl ${passedHopLimit} accept`,
-      "fib saddr . iif oif missing accept",
-      `ip saddr @starting log group ${logGroup} drop`,
-      `ip saddr . ip daddr @servers log group ${logGroup} drop`,
-    ]),
-    baseChain({ name: "queries", hook: "prerouting", priority: -290 }, [
-      'udp dport 53 iifname "hd*" goto divert',
-    ]),
-  ],
-};
+const resolver = parseIp("127.0.0.11");
+/** The name follows the headers of UDP and DNS (RFC 1035, 4.1). */
+const nameOffset = 20;
+const bytesPerMatch = 8;
 
-export type SetName = "starting" | "servers";
+/**
+ * A query is dropped when it arrives on loopback, because a drop at `output` would fail the client's send. Docker's NAT has then changed
+ * its port. The answer comes from that port, so conntrack translates it, and a stateful firewall in the container accepts it.
+ * @param contested the names for which Docker could give another project's container, and which it therefore never gets
+ */
+export function ownDnsTable(contested: readonly string[]): Table {
+  const first = oneGroup([`${resolver} timeout ${ownDnsLimits.diversionMs / 1000}s`]);
+  return {
+    ...declared.tables.ownDns,
+    parts: [
+      namedSet(divertedSet, "ipv4_addr; flags timeout", first),
+      regularChain("take", [`ip ttl != ${passedHopLimit} log group ${logGroup}`, "drop"]),
+      regularChain("divert", [
+        `ip ttl != ${passedHopLimit} ip daddr @${divertedSet} goto take`,
+        ...contested.flatMap((name) => [name, `tasks.${name}`]).map((name) => `${asksFor(name)} goto take`),
+      ]),
+      baseChain({ name: "arrivals", hook: "prerouting", priority: -190 }, [
+        `ip daddr ${resolver} iifname "lo" meta l4proto udp ct direction original ct original proto-dst ${dnsPort} goto divert`,
+      ]),
+    ],
+  };
+}
 
-export function timed(timeoutMs: number, ...ips: readonly Ip[]): TimedElement {
-  return { key: Buffer.concat(ips.map(ipToBytes)), timeoutMs };
+export function divertedFor(timeoutMs: number): TimedElement {
+  return { key: ipToBytes(resolver), timeoutMs };
+}
+
+function asksFor(name: string): string {
+  const labels = [...name.split("."), ""].map((label) => Buffer.from(label));
+  const wire = Buffer.concat(labels.flatMap((label) => [Uint8Array.of(label.length), label]));
+  const matches: string[] = [];
+  for (let at = 0; at < wire.length; at += bytesPerMatch) {
+    const bytes = wire.subarray(at, at + bytesPerMatch);
+    matches.push(`@th,${8 * (nameOffset + at)},${8 * bytes.length} 0x${bytes.toString("hex")}`);
+  }
+  return matches.join(" ");
 }

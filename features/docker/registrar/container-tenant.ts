@@ -5,7 +5,8 @@
  */
 import { FabricError, type Fault } from "../../../base/errors/index.ts";
 import type { Tenancy } from "../../../base/tenancy/index.ts";
-import { type ContainerFacts, swarmServiceLabel } from "./facts.ts";
+import { swarmLabels } from "../../../registry/index.ts";
+import type { ContainerFacts } from "./facts.ts";
 
 export interface KnownNetworks {
   readonly networks: Pick<ReadonlySet<string>, "has">;
@@ -39,7 +40,7 @@ export function bypassProblems({
     {
       summary: `it also has the address ${otherAddresses[0]}, outside of its tenant, where the rules for tenants do not apply`,
       // A port of the ingress mesh puts a task into the network `ingress`.
-      fix: labels[swarmServiceLabel]
+      fix: labels[swarmLabels.service]
         ? "give its service only the tenant's networks, and publish its ports with mode=host"
         : "recreate it with only the tenant's networks",
     },

@@ -22,6 +22,7 @@ type Members = Readonly<Record<string, readonly Labels[]>>;
 export interface LabelledContainer {
   readonly labels: Labels;
   readonly fromImage?: readonly string[];
+  readonly task?: { readonly hasLabels: boolean };
   readonly attachments: readonly { readonly endpointId?: string }[];
 }
 
@@ -67,10 +68,14 @@ export class DockerLabels {
     return undefined;
   }
 
-  /** Labels of a container never change. */
+  /** Labels never change, except those that a task has from its service. Without those, a selector with `NotIn` could admit it. */
   learn(container: LabelledContainer): void {
+    const { task } = container;
+    if (task?.hasLabels === false) return;
+    const isKnown = (id: string) =>
+      this.ownOf(id) && (!task || isDeepStrictEqual(this.of(id), container.labels));
     const fresh = container.attachments.flatMap(({ endpointId: id }) =>
-      id === undefined || this.ownOf(id)
+      id === undefined || isKnown(id)
         ? []
         : ([
             [id, container.labels],

@@ -7,13 +7,17 @@
 import type { Problem } from "../../../base/problems/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { isIgnored, readFields } from "./fields.ts";
-import { allServicesHave, isRouted, portSetting, urlSetting } from "./traefik-labels.ts";
+import { allServicesHave, isRouted, isTraefik, portSetting, urlSetting } from "./traefik-labels.ts";
 
 export function unroutedContainers(
   containers: readonly ContainerFacts[],
   copiesTraefikLabels: boolean,
 ): Problem<"traefik-labels-unused"> | undefined {
-  const routed = containers.filter((each) => each.attachments.length > 0 && isRouted(each));
+  // Traefik's Swarm provider may reach a task through an overlay.
+  const hasOverlay = ({ task, otherAddresses }: ContainerFacts) => task && otherAddresses;
+  const routed = containers.filter(
+    (each) => each.attachments.length > 0 && isRouted(each) && !hasOverlay(each),
+  );
   const problem = (kind: "portless" | "hidden", some: readonly ContainerFacts[]) => {
     const facts = { kind, names: some.map(({ name }) => name).sort(), portSetting };
     return some.length > 0 ? ({ code: "traefik-labels-unused", facts } as const) : undefined;
@@ -31,8 +35,9 @@ export function unroutedContainers(
 }
 
 /** A provider that only a file configures is guessed from the network, because the catalog is on the host's loopback. */
-function readsDocker({ image, command = [], environment, onHostNetwork }: ContainerFacts): boolean {
-  if (!/(^|\/)traefik(:|@|$)/.test(image)) return false;
+function readsDocker({ image, command = [], environment, onHostNetwork, task }: ContainerFacts): boolean {
+  // The managers examine a Traefik that is a Swarm's service.
+  if (task || !isTraefik(image)) return false;
   const settings = [...command, ...Object.keys(environment)].join();
   return !/providers.consulcatalog/i.test(settings) && (/providers.docker/i.test(settings) || !onHostNetwork);
 }

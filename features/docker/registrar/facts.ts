@@ -4,16 +4,14 @@
  */
 import * as z from "zod";
 import { familyOf, type Ip, isIp, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
-import { composeLabels, composeName } from "../../../registry/index.ts";
+import { composeLabels, composeName, swarmLabels } from "../../../registry/index.ts";
+import { isSwarmId } from "../engine/network.ts";
 import { type PortSetting, portBindings, portSettingsIn } from "../engine/port-settings.ts";
 import type { RegistrarLimits } from "./limits.ts";
 import { signalNumber } from "./stop-signal.ts";
 
 /** The option of an endpoint that names its interface; Compose's `interface_name`. */
 export const ifnameOption = "com.docker.network.endpoint.ifname";
-
-/** The label that has the service of a Swarm's task. */
-export const swarmServiceLabel = "com.docker.swarm.service.name";
 
 export type Protocol = "tcp" | "udp";
 
@@ -38,11 +36,15 @@ export interface Attachment {
   readonly network: string;
   /** Name of the network in the engine. */
   readonly dockerNetwork?: string;
+  /** Its ID there, if it belongs to a Swarm. */
+  readonly swarmId?: string;
   readonly addresses: readonly Ip[];
   /** Absent before Docker has connected it. */
   readonly endpointId?: string;
   /** In lower case: the container's name, its aliases, its short id, Compose's `PROJECT-SERVICE`, and Swarm's service. */
   readonly names: readonly string[];
+  /** The aliases of a task's service, which are among the names. */
+  readonly serviceAliases?: readonly string[];
   /** `PROJECT-SERVICE`, unless Docker knows the container by that name too. */
   readonly addedName?: string;
   /** The container has a further IPv4 address by `link_local_ips`. */
@@ -88,6 +90,12 @@ export interface ContainerFacts {
   readonly attachments: readonly Attachment[];
   /** Its addresses in networks of other drivers, such as Docker's bridges. */
   readonly otherAddresses?: readonly Ip[];
+  /** Those networks, with its names in them, in lower case. */
+  readonly otherNetworks?: readonly {
+    readonly id: string;
+    readonly names: readonly string[];
+    readonly addresses: readonly Ip[];
+  }[];
   /** The endpoint ids in all its networks, including networks in which this node leases no address to it. */
   readonly endpointIds?: readonly string[];
   /** The engine's ids of all its networks. */
@@ -96,8 +104,17 @@ export interface ContainerFacts {
   readonly hasGateway?: true;
   /** `extra_hosts` gives its own host a name. */
   readonly hasHostGateway?: true;
-  /** Docker then forwards no name without a dot. */
+  /** Docker then forwards no name without a dot; a recent one not even with `ndots:0`. */
   readonly hasNdots?: true;
+  /** For a task whose service's names Heddle answers (swarm/declared-service.ts). */
+  readonly task?: {
+    readonly isBalanced: boolean;
+    readonly isLeaving: boolean;
+    /** False while the labels of its service are unknown. */
+    readonly hasLabels: boolean;
+    /** The names that its stack has in its overlays. */
+    readonly overlayNames: readonly string[];
+  };
   /** The agent has removed an interface. Docker does not know that, and still shows its addresses. */
   readonly isCutOff?: true;
 }
@@ -188,7 +205,7 @@ export function readFacts(
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
   const attachments = Object.entries(NetworkSettings.Networks ?? {}).flatMap(
     ([dockerNetwork, joined]): Attachment[] => {
-      const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
+      const addresses = addressesIn(joined);
       const network = addresses.map(networkOf).find((found) => found !== undefined);
       const aliases = [...(joined.Aliases ?? []), ...(joined.DNSNames ?? [])];
       const ofDocker = [name, ...aliases, id.slice(0, 12), ...swarmNames(Config.Labels ?? {})].map((each) =>
@@ -204,6 +221,7 @@ export function readFacts(
             {
               network,
               dockerNetwork,
+              ...(isSwarmId(joined.NetworkID) && { swarmId: joined.NetworkID }),
               addresses,
               ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
               names: [...names].slice(0, limits.namesMax),
@@ -218,11 +236,16 @@ export function readFacts(
           ];
     },
   );
-  const otherAddresses = Object.entries(NetworkSettings.Networks ?? {})
-    .filter(([key]) => !attachments.some(({ dockerNetwork }) => dockerNetwork === key))
-    .flatMap(([, { IPAddress, GlobalIPv6Address }]) =>
-      [IPAddress, GlobalIPv6Address].filter(isIp).map(parseIp),
-    );
+  const others = Object.entries(NetworkSettings.Networks ?? {}).filter(
+    ([key]) => !attachments.some(({ dockerNetwork }) => dockerNetwork === key),
+  );
+  const otherAddresses = others.flatMap(([, joined]) => addressesIn(joined));
+  // Docker has no names in its default bridge.
+  const otherNetworks = others.flatMap(([key, joined]) => {
+    const { NetworkID, Aliases } = joined;
+    const names = [name, ...(Aliases ?? [])].slice(0, limits.namesMax).map((each) => each.toLowerCase());
+    return NetworkID && key !== "bridge" ? { id: NetworkID, names, addresses: addressesIn(joined) } : [];
+  });
   return {
     id,
     name,
@@ -246,14 +269,19 @@ export function readFacts(
     ...(ResolvConfPath && { resolvConfPath: ResolvConfPath }),
     attachments,
     ...(otherAddresses.length > 0 && { otherAddresses }),
+    ...(otherNetworks.length > 0 && { otherNetworks }),
     ...(networkIds.length > 0 && { networkIds }),
     ...(Object.values(NetworkSettings.Networks ?? {}).some(({ Gateway }) => Gateway !== "") && {
       hasGateway: true,
     }),
     ...(HostConfig.ExtraHosts?.some((each) => each.endsWith(":host-gateway")) && { hasHostGateway: true }),
-    ...(HostConfig.DnsOptions?.some((each) => /^ndots:0*[1-9]/.test(each)) && { hasNdots: true }),
+    ...(HostConfig.DnsOptions?.some((each) => each.startsWith("ndots:")) && { hasNdots: true }),
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
+}
+
+function addressesIn(joined: { readonly IPAddress: string; readonly GlobalIPv6Address: string }): Ip[] {
+  return [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
 }
 
 /** Returns true if the container is in networks of the fabric, but cannot reach their name server, which has only IPv4. */
@@ -265,11 +293,6 @@ export function isIpv6Only({ attachments }: Pick<ContainerFacts, "attachments">)
 /** Returns the ID of a container's image. */
 export function imageIdIn(inspection: unknown): string {
   return z.object({ Image: text }).safeParse(inspection).data?.Image ?? "";
-}
-
-/** Returns the own name servers of a container, which need not run. */
-export function ownServersIn(inspection: unknown): readonly string[] {
-  return inspectionSchema.pick({ HostConfig: true }).safeParse(inspection).data?.HostConfig.Dns ?? [];
 }
 
 /**
@@ -310,8 +333,8 @@ function publishedPort(
 
 /** A task's inspection has no aliases. In a stack, the service `STACK_web` also has the alias `web`. */
 export function swarmNames(labels: Readonly<Record<string, string>>): string[] {
-  const service = labels[swarmServiceLabel] ?? "";
-  const prefix = `${labels["com.docker.stack.namespace"] ?? ""}_`;
+  const service = labels[swarmLabels.service] ?? "";
+  const prefix = `${labels[swarmLabels.stack] ?? ""}_`;
   return service.startsWith(prefix) ? [service, service.slice(prefix.length)] : [service];
 }
 

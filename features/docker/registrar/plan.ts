@@ -11,7 +11,8 @@ import { shownName } from "../../../base/text/index.ts";
 import { containerNameCharsMax } from "../../../plugins/index.ts";
 import {
   addedNameTag,
-  composeLabels,
+  addressRequest,
+  balancedAsMeta,
   containerNameKind,
   containerServiceName,
   furtherAddressTag,
@@ -19,10 +20,12 @@ import {
   prefersZone,
   primaryNameTag,
   projectMeta,
+  projectOf,
   registrarMeta,
   reservedUse,
   type ServiceDefinition,
   serviceInTenant,
+  taskNameTag,
   withoutTenantMeta,
 } from "../../../registry/index.ts";
 import { type CheckAccess, withinScope } from "./check-scope.ts";
@@ -328,26 +331,33 @@ function planService(
 }
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {
-  const project = facts.labels[composeLabels.project]?.slice(0, containerNameCharsMax);
-  const shared = swarmNames(facts.labels).map((name) => name.toLowerCase());
+  const project = projectOf(facts.labels)?.slice(0, containerNameCharsMax);
+  const ofService = swarmNames(facts.labels).map((name) => name.toLowerCase());
+  const balancedAs = facts.task?.isBalanced ? ofService[0] : undefined;
   const isReady = (facts.health?.status ?? "healthy") === "healthy";
-  return facts.attachments.flatMap(({ network, addresses, names, addedName }) =>
-    names
-      .filter((name) => isReady || !shared.includes(name))
-      .flatMap((name) =>
-        addresses.map((address) => ({
-          ...seal(facts, options, "name", {
-            id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
-            name: containerServiceName(name, network),
-            kind: containerNameKind,
-            ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
-            ...(name === addedName && { tags: [addedNameTag] }),
-            ...(project && { meta: { [projectMeta]: project } }),
-            address,
-          }),
-          ...(shared.includes(name) && { isOfSwarmService: true }),
-        })),
-      ),
+  return facts.attachments.flatMap(({ network, addresses, names, addedName, serviceAliases = [] }) =>
+    names.flatMap((name) => {
+      const isShared = ofService.includes(name) || serviceAliases.includes(name);
+      if (isShared && !isReady) return [];
+      const meta = {
+        ...(project && { [projectMeta]: project }),
+        ...(isShared && balancedAs && { [balancedAsMeta]: balancedAs }),
+        ...(name === balancedAs && addressRequest),
+      };
+      return addresses.map((address) => ({
+        ...seal(facts, options, "name", {
+          id: `container:${facts.id.slice(0, 12)}:${address}:${name}`,
+          name: containerServiceName(name, network),
+          kind: containerNameKind,
+          ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
+          ...(name === addedName && { tags: [addedNameTag] }),
+          ...(isShared && facts.task && { tags: [taskNameTag] }),
+          ...(Object.keys(meta).length > 0 && { meta }),
+          address,
+        }),
+        ...(isShared && { isOfSwarmService: true as const }),
+      }));
+    }),
   );
 }
 

@@ -54,20 +54,22 @@ export interface RegistrarOptions {
   readonly nodeAddress: Ip;
   readonly clock: Clock;
   readonly log: RegistrarLog;
-  /** Called when the engine has created a container, which does not run yet. */
-  readonly onCreated?: (id: string) => void;
   /** Called when a container was created, renamed or removed, and without a change after a gap in the events. */
   readonly onNames?: (change?: NameChange) => void;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
   /** Called with the running containers whenever they may have changed, while all of them are known. */
   readonly onRunning?: (containers: readonly ContainerFacts[]) => void;
-  /** Awaited before a container with several networks is registered. Its pid is valid on this host. Must not throw. */
-  readonly onSeveralNetworks?: (facts: ContainerFacts) => Promise<void>;
+  /** Returns true if Docker has given this endpoint routes that the agent removes again. */
+  readonly hasEarlyRoutes?: (endpointId: string) => boolean;
+  /** Awaited before a container with such routes or with several networks is registered. Its pid is valid on this host. Must not throw. */
+  readonly onRoutesNeeded?: (facts: ContainerFacts) => Promise<void>;
   /** Called when a container joins a network, and without an ID when the engine is reached. */
   readonly onNetwork?: (id?: string) => void;
   /** Also called with `networks` when a session is established, because events may have been missed. */
   readonly onChange?: (change: EngineChange) => void;
+  /** Returns a task with the settings of its service. Call `replan` when they have changed. */
+  readonly declared?: (facts: ContainerFacts) => ContainerFacts;
   readonly images: Pick<ImageRequests, "of">;
   readonly readsVariables: boolean;
   /** Returns true while all settings count, as in the previous release. Call `replan` when it has changed. */
@@ -191,7 +193,9 @@ export class Registrar {
 
   /** Returns the running containers. */
   containers(): readonly ContainerFacts[] {
-    return [...this.#state.containers.values()].flatMap(({ facts }) => facts ?? []);
+    return [...this.#state.containers.values()].flatMap(({ facts }) =>
+      facts ? (this.#options.declared?.(facts) ?? facts) : [],
+    );
   }
 
   /** Returns the containers with settings that count only while `isOpen`. */
@@ -312,8 +316,7 @@ export class Registrar {
         if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
         if (["create", "rename", "destroy"].includes(event.action))
           this.#options.onNames?.({ id: event.containerId, isRemoved: event.action === "destroy" });
-        if (event.action === "create") this.#options.onCreated?.(event.containerId);
-        else this.#dispatch({ kind: "happened", event });
+        if (event.action !== "create") this.#dispatch({ kind: "happened", event });
       }
     } finally {
       old.cancel();
@@ -327,12 +330,18 @@ export class Registrar {
     const inspection = await engine.inspect(id, signal);
     const read = readFacts(inspection, networkOf, this.#limits);
     const facts = read && (await this.#withImage(read, imageIdIn(inspection)));
-    if (facts?.attachments[0] && endpointsOf(facts).length > 1 && markProcess(facts.pid, facts.id))
-      await this.#options.onSeveralNetworks?.(facts);
+    if (facts && this.#needsRoutes(facts) && markProcess(facts.pid, facts.id))
+      await this.#options.onRoutesNeeded?.(facts);
     if (!facts?.sharesNetworkOf || hops === 0)
       return facts && markHostOnly(facts, this.#options.nodeAddress, () => bridgeAddresses(signal));
     const next = await this.#read(facts.sharesNetworkOf, hops - 1);
     return next ? { ...facts, networkOwner: next.networkOwner ?? next } : facts;
+  }
+
+  #needsRoutes(facts: ContainerFacts): boolean {
+    const [first] = facts.attachments;
+    if (!first) return false;
+    return endpointsOf(facts).length > 1 || this.#options.hasEarlyRoutes?.(first.endpointId ?? "") === true;
   }
 
   /** Without the image, nothing shows which settings are the user's. A container that has a service keeps it then. */
@@ -365,6 +374,7 @@ export class Registrar {
       engineId: this.#engineId,
       containersMax,
       servicesMax,
+      declared: this.#options.declared,
       requested: (facts) => this.#requested(facts),
       isOpen: this.#options.isOpen(),
       isUndecided: (facts) => isUndecided(facts, this.#rules),

@@ -3,7 +3,7 @@
  *
  * Services and names have different lifetimes. A container's services are withdrawn when Docker begins to stop
  * it (a stop signal, a pause), because they accept requests. Its names stay until it has ended, because they
- * only locate it. The names of a Swarm's service count as services.
+ * only locate it. The names of a Swarm's service count as services, and a task leaves as soon as its manager has decided to stop it.
  *
  * Events contain their time and inspections the container's start, both by the engine's clock. An event older
  * than the start belongs to a previous run and is ignored. So events may be repeated, replayed after a
@@ -22,6 +22,8 @@ import { isStopSignal } from "./stop-signal.ts";
 
 export interface StepOptions extends PlanOptions {
   readonly containersMax: number;
+  /** Returns a task with the settings of its service. */
+  readonly declared?: ((facts: ContainerFacts) => ContainerFacts) | undefined;
 }
 
 /** A registered service with the registrar's marks. */
@@ -271,8 +273,9 @@ class Draft {
   #desired({ facts, stoppingMs }: Tracked): ReturnType<typeof planContainer> {
     if (!facts) return { registrations: [], problems: [] };
     if (facts.isCutOff) return { registrations: [], problems: [cutOff] };
-    const plan = planContainer(facts, this.#options);
-    if (!facts.paused && stoppingMs < facts.startedMs) return plan;
+    const declared = this.#options.declared?.(facts) ?? facts;
+    const plan = planContainer(declared, this.#options);
+    if (!facts.paused && !declared.task?.isLeaving && stoppingMs < facts.startedMs) return plan;
     const staying = plan.registrations.filter(
       ({ kind, isOfSwarmService }) => kind === "name" && !isOfSwarmService,
     );

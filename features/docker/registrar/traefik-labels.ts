@@ -4,8 +4,8 @@
  *
  * Source: https://doc.traefik.io/traefik/reference/routing-configuration/other-providers/docker/
  */
-import { composeLabels } from "../../../registry/index.ts";
-import { type ContainerFacts, swarmServiceLabel } from "./facts.ts";
+import { composeLabels, swarmLabels } from "../../../registry/index.ts";
+import type { ContainerFacts } from "./facts.ts";
 
 export type RouteProtocol = "http" | "tcp" | "udp";
 
@@ -45,6 +45,10 @@ export function isTrue(value = ""): boolean {
   return /^(true|t|1)$/i.test(value);
 }
 
+export function isTraefik(image: string): boolean {
+  return /(^|\/)traefik(:|@|$)/.test(image);
+}
+
 export function isRouted(facts: Labelled): boolean {
   return isTrue(traefikLabel(facts, "enable"));
 }
@@ -69,7 +73,7 @@ export function allServicesHave(facts: Labelled, ...some: readonly string[]): bo
 /** Returns the name that the Docker or Swarm provider gives to the container's default router and service. */
 export function defaultName({ name, labels }: Pick<ContainerFacts, "name" | "labels">): string {
   const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
-  return normalize(project && service ? `${service}-${project}` : (labels[swarmServiceLabel] ?? name));
+  return normalize(project && service ? `${service}-${project}` : (labels[swarmLabels.service] ?? name));
 }
 
 /** Traefik's function of that name. */

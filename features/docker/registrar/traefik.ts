@@ -16,8 +16,9 @@ import {
   composeName,
   containerServiceName,
   defaultAgentLimits,
+  swarmLabels,
 } from "../../../registry/index.ts";
-import { type Attachment, type ContainerFacts, swarmServiceLabel } from "./facts.ts";
+import type { Attachment, ContainerFacts } from "./facts.ts";
 import type { ServiceFields } from "./fields.ts";
 import { reachFix } from "./place.ts";
 import {
@@ -76,11 +77,13 @@ export function withTraefikFields(
   const defaults = new Map<string, string>();
   const reachable = facts.attachments.filter(({ network }) => !isInternal(network));
   const requested =
-    traefikLabel(facts.networkOwner ?? facts, "docker.network") ?? traefikLabel(facts, "docker.network");
+    traefikLabel(facts, "swarm.network") ??
+    traefikLabel(facts.networkOwner ?? facts, "docker.network") ??
+    traefikLabel(facts, "docker.network");
   const chosen = reachable.find(({ dockerNetwork }) => dockerNetwork === requested) ?? reachable[0];
   if (chosen) defaults.set("network", chosen.network);
   if (![...fields.byPort.values()].some((own) => own.has("name"))) {
-    defaults.set("name", composeName(facts.labels) ?? facts.labels[swarmServiceLabel] ?? facts.name);
+    defaults.set("name", composeName(facts.labels) ?? facts.labels[swarmLabels.service] ?? facts.name);
     const [key = "", port] = traefikLabels(facts).find(([each]) => portLabel.test(each)) ?? [];
     if (port) defaults.set("port", /^traefik\.udp/i.test(key) ? `${port}/udp` : port);
   }
@@ -228,7 +231,7 @@ function rewritten(
   problems: Fault[],
 ): string {
   // Objects that labels define now belong to another provider.
-  if (referenceLabel.test(key)) return value.replace(/@docker(?=\s*(,|$))/g, "@consulcatalog");
+  if (referenceLabel.test(key)) return value.replace(/@(?:docker|swarm)(?=\s*(,|$))/g, "@consulcatalog");
   const [, protocol] = portLabel.exec(key) ?? [];
   if (protocol && value !== "") {
     const port = outerPort(Number(value), transportOf(protocol));

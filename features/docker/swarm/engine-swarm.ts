@@ -3,17 +3,24 @@ import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { SwarmNetwork } from "../../../daemon/process/index.ts";
 import type { EngineClient } from "../engine/engine-client.ts";
+import type { SwarmEvent } from "../engine/event.ts";
 import { type EngineNetwork, swarmDriverName } from "../engine/network.ts";
 
-export type SwarmEngine = Pick<EngineClient, "read">;
+export type SwarmEngine = Pick<EngineClient, "read" | "listNetworks">;
 
 /** Services that a message names, per network. */
 const servicesMax = 8;
+const failureCharsMax = 200;
 
 export interface Membership {
   readonly nodeId: string;
-  /** `leaderless`: a manager whose Swarm has lost its quorum, or is locked. Its list of networks lacks those of the Swarm. */
+  /**
+   * `leaderless`: a manager whose Swarm has lost its quorum or is locked, or a node whose Swarm has failed. Its list of networks
+   * lacks those of the Swarm.
+   */
   readonly role: "worker" | "manager" | "leaderless";
+  /** Why Swarm does not run on this node, as with an expired certificate. Docker does not tell its role then. */
+  readonly failure?: string;
   readonly managers: readonly { readonly nodeId: string; readonly address: string }[];
 }
 
@@ -37,6 +44,13 @@ export async function readMembership(
   const { Swarm: swarm } = await read(engine, "/info", infoShape, signal);
   if (!swarm || ["", "inactive"].includes(swarm.LocalNodeState)) return undefined;
   const isLeaderless = swarm.LocalNodeState === "locked" || (swarm.ControlAvailable && swarm.Error !== "");
+  if (swarm.LocalNodeState === "error")
+    return {
+      nodeId: swarm.NodeID,
+      role: "leaderless",
+      failure: swarm.Error.slice(0, failureCharsMax),
+      managers: [],
+    };
   return {
     nodeId: swarm.NodeID,
     role: isLeaderless ? "leaderless" : swarm.ControlAvailable ? "manager" : "worker",
@@ -47,25 +61,103 @@ export async function readMembership(
   };
 }
 
-const attachments = z.array(z.object({ Target: z.string() })).nullish();
+const texts = z.array(z.string()).nullish();
+const attachments = z.array(z.object({ Target: z.string(), Aliases: texts })).nullish();
 const labelsShape = z.record(z.string(), z.string()).nullish();
 const servicesShape = z.array(
   z.object({
+    ID: z.string(),
+    Version: z.object({ Index: z.number() }),
+    UpdateStatus: z.object({ State: z.string().optional() }).nullish(),
     Spec: z.object({
       Name: z.string(),
       Labels: labelsShape,
       Networks: attachments,
+      EndpointSpec: z.object({ Mode: z.string().optional() }).nullish(),
       TaskTemplate: z.object({
         Networks: attachments,
-        ContainerSpec: z.object({ Labels: labelsShape }).nullish(),
+        ContainerSpec: z
+          .object({
+            Image: z.string().optional(),
+            Labels: labelsShape,
+            Command: texts,
+            Args: texts,
+            Env: texts,
+          })
+          .nullish(),
       }),
     }),
   }),
 );
 
+export interface SwarmService {
+  readonly id: string;
+  readonly name: string;
+  readonly version: number;
+  readonly isUpdating: boolean;
+  /** False for the endpoint mode `dnsrr`. */
+  readonly isBalanced: boolean;
+  /** `deploy.labels` in a stack file. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly containerLabels: Readonly<Record<string, string>>;
+  readonly image: string;
+  /** The words of its command, and its variables. */
+  readonly settings: readonly string[];
+  /** Without the network `ingress`. */
+  readonly networks: readonly { readonly id: string; readonly aliases: readonly string[] }[];
+}
+
+/** On a manager. It fails without a leader. @throws DOCKER_ENGINE_* */
+export async function readServices(engine: SwarmEngine, signal?: AbortSignal): Promise<SwarmService[]> {
+  const services = await read(engine, "/services", servicesShape, signal);
+  return services.map(({ ID, Version, UpdateStatus, Spec }) => {
+    const { Networks, ContainerSpec: container } = Spec.TaskTemplate;
+    return {
+      id: ID,
+      name: Spec.Name,
+      version: Version.Index,
+      isUpdating: ["updating", "rollback_started"].includes(UpdateStatus?.State ?? ""),
+      isBalanced: Spec.EndpointSpec?.Mode !== "dnsrr",
+      labels: Spec.Labels ?? {},
+      containerLabels: container?.Labels ?? {},
+      image: container?.Image ?? "",
+      settings: [container?.Command, container?.Args, container?.Env].flatMap((each) => each ?? []),
+      networks: (Networks ?? Spec.Networks ?? []).map(({ Target, Aliases }) => ({
+        id: Target,
+        aliases: Aliases ?? [],
+      })),
+    };
+  });
+}
+
+const tasksShape = z
+  .array(
+    z.object({ ID: z.string(), ServiceID: z.string().default(""), Status: z.object({ State: z.string() }) }),
+  )
+  .default([]);
+
+/** On a manager: returns the running tasks of these services or nodes that Swarm has decided to stop. @throws DOCKER_ENGINE_* */
+export async function readLeavingTasks(
+  engine: SwarmEngine,
+  kind: SwarmEvent["kind"],
+  ids: readonly string[],
+  signal: AbortSignal,
+): Promise<{ readonly id: string; readonly serviceId: string }[]> {
+  const path = filtered("/tasks", { [kind]: ids, "desired-state": ["shutdown", "remove"] });
+  const tasks = await read(engine, path, tasksShape, signal);
+  return tasks.flatMap(({ ID, ServiceID, Status }) =>
+    Status.State === "running" ? { id: ID, serviceId: ServiceID } : [],
+  );
+}
+
 /**
  * On a manager: returns the Swarm's networks of these names. The list of all services may be long, so it is read only for
- * the networks in `withServices`. @throws DOCKER_ENGINE_*
+ * the networks in `withServices`.
+ *
+ * Without a leader, Docker leaves the Swarm's networks out of its list, and reports no error. So a name is missing only if both
+ * a list before and a list after the proof of a leader lack it.
+ * @param listed was read before `readMembership` returned `manager`
+ * @throws DOCKER_ENGINE_*
  */
 export async function readSwarmNetworks(
   engine: SwarmEngine,
@@ -74,12 +166,17 @@ export async function readSwarmNetworks(
   withServices: (network: EngineNetwork) => boolean,
   signal?: AbortSignal,
 ): Promise<SwarmNetwork[]> {
-  const found = listed.filter(({ name = "", isOfSwarm }) => isOfSwarm && names.includes(name));
+  const among = (all: readonly EngineNetwork[]) =>
+    all.filter(({ name = "", isOfSwarm }) => isOfSwarm && names.includes(name));
+  const found = among(listed);
+  const isMissing = (name: string | undefined) => !found.some((each) => each.name === name);
+  if (names.some(isMissing))
+    found.push(...among(await engine.listNetworks(signal)).filter(({ name }) => isMissing(name)));
   // Docker lists no driver until the leader has allocated the network (`BasicNetworkFromGRPC` in moby's daemon/cluster/convert).
   const isOwn = ({ driver, name, configFrom = "" }: EngineNetwork) =>
     driver === "" ? configFrom.split(".")[0] === `heddle-config-${name}` : driver === swarmDriverName;
   const needsServices = found.some((each) => isOwn(each) && withServices(each));
-  const services = needsServices ? await read(engine, "/services", servicesShape, signal) : [];
+  const services = needsServices ? await readServices(engine, signal) : [];
   return found.map((network) => ({
     id: network.id,
     name: network.name ?? "",
@@ -87,35 +184,10 @@ export async function readSwarmNetworks(
     isInternal: network.isInternal ?? false,
     ...(isOwn(network) && { config: network.configFrom ?? "" }),
     services: services
-      .filter(({ Spec }) =>
-        (Spec.TaskTemplate.Networks ?? Spec.Networks)?.some(({ Target }) => Target === network.id),
-      )
-      .map(({ Spec }) => Spec.Name)
+      .filter(({ networks }) => networks.some(({ id }) => id === network.id))
+      .map(({ name }) => name)
       .sort()
       .slice(0, servicesMax),
-  }));
-}
-
-export interface LabelledService {
-  readonly name: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly containerLabels: Readonly<Record<string, string>>;
-  /** Without the network `ingress`. */
-  readonly networkIds: readonly string[];
-}
-
-/** On a manager: returns the services that have the label. @throws DOCKER_ENGINE_* */
-export async function readServicesLabelled(
-  engine: SwarmEngine,
-  label: string,
-  signal: AbortSignal,
-): Promise<LabelledService[]> {
-  const services = await read(engine, filtered("/services", { label: [label] }), servicesShape, signal);
-  return services.map(({ Spec }) => ({
-    name: Spec.Name,
-    labels: Spec.Labels ?? {},
-    containerLabels: Spec.TaskTemplate.ContainerSpec?.Labels ?? {},
-    networkIds: (Spec.TaskTemplate.Networks ?? Spec.Networks ?? []).map(({ Target }) => Target),
   }));
 }
 

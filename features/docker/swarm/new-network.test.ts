@@ -4,7 +4,10 @@ import { readSwarmNetworks, type SwarmEngine } from "./engine-swarm.ts";
 import { configName } from "./plan.ts";
 
 const config = configName({ name: "shop", labels: {} } as NetworkRecord);
-const engine: SwarmEngine = { read: () => Promise.reject(new Error("the test needs no services")) };
+const engine: SwarmEngine = {
+  read: () => Promise.reject(new Error("the test needs no services")),
+  listNetworks: async () => [],
+};
 
 test.each([
   { driver: "", configFrom: config, found: config },

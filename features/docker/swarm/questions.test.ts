@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { NodeRecord } from "../../../registry/index.ts";
-import { askManagers } from "./questions.ts";
+import { readMembership } from "./engine-swarm.ts";
+import { answerSwarmNetworks, askManagers } from "./questions.ts";
 
 const overlay = { id: "s1", name: "shop", driver: "overlay", isInternal: false, services: [] };
 const manager = { nodeId: "m1", networks: [overlay] };
@@ -44,4 +45,36 @@ test.each([
   ["must not be asked by this tenant", unreached("tenant"), "forbidden"],
 ])("askManagers() tells whether to wait for a manager that %s", async (_, error, kind) => {
   expect(await ask("10.0.0.1", { n1: [error] })).toMatchObject({ kind });
+});
+
+test.each([0, 1])(
+  "answerSwarmNetworks() has a network that list %i lacks because of a lost leader",
+  async (short) => {
+    const listed = {
+      id: "s1",
+      name: "shop",
+      driver: "overlay",
+      ipamDriver: "",
+      endpoints: [],
+      addresses: [],
+    };
+    let lists = 0;
+    const engine = {
+      read: async () => ({ Swarm: { NodeID: "m1", LocalNodeState: "active", ControlAvailable: true } }),
+      listNetworks: async () => (lists++ === short ? [] : [{ ...listed, isOfSwarm: true as const }]),
+    };
+    const answer = await answerSwarmNetworks(
+      engine,
+      JSON.stringify({ kind: "swarm-networks", names: ["shop"] }),
+    );
+    expect(JSON.parse(answer)).toEqual(manager);
+  },
+);
+
+test("readMembership() takes a node in the state error for no worker", async () => {
+  const read = async () => ({ Swarm: { LocalNodeState: "error", Error: "certificate has expired" } });
+  expect(await readMembership({ read, listNetworks: async () => [] })).toMatchObject({
+    role: "leaderless",
+    failure: "certificate has expired",
+  });
 });

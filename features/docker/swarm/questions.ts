@@ -44,11 +44,15 @@ export async function answerSwarmNetworks(
   json: string,
 ): Promise<string> {
   const { names } = readMessage(swarmQuestionShape, json);
+  const listed = await engine.listNetworks();
   const membership = await readMembership(engine);
   if (membership?.role === "leaderless")
-    throw new FabricError("DOCKER_ENGINE_ANSWER", `list the Swarm's networks: ${leaderless}`);
+    throw new FabricError(
+      "DOCKER_ENGINE_ANSWER",
+      `list the Swarm's networks: ${membership.failure ?? leaderless}`,
+    );
   if (membership?.role !== "manager") return "null";
-  const networks = await readSwarmNetworks(engine, await engine.listNetworks(), names, () => true);
+  const networks = await readSwarmNetworks(engine, listed, names, () => true);
   return JSON.stringify({ nodeId: membership.nodeId, networks });
 }
 

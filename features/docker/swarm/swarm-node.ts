@@ -14,12 +14,10 @@ import {
   readManagers,
   readMembership,
   readPlugin,
-  readServicesLabelled,
   readSwarmNetworks,
 } from "./engine-swarm.ts";
 import type { SwarmDesire, SwarmState, SwarmStep } from "./plan.ts";
 import { type Askable, askManagers, leaderless, type SwarmNetworks } from "./questions.ts";
-import { labelProblems, watchedLabels } from "./service-labels.ts";
 
 export const swarmLimits = {
   /** Interval of the passes on a host with a network for Swarm, and on one that waits for its Swarm. */
@@ -29,7 +27,7 @@ export const swarmLimits = {
 };
 
 export interface SwarmNodeOptions extends Askable {
-  readonly engine: Pick<EngineClient, "read" | "change">;
+  readonly engine: Pick<EngineClient, "read" | "listNetworks" | "change">;
 }
 
 export interface SwarmRequest {
@@ -70,8 +68,15 @@ export class SwarmNode {
     const plugin = isUsed ? await readPlugin(engine, signal) : "absent";
     const reading = (swarm?: SwarmState, problems: readonly Problem[] = []) => ({ swarm, plugin, problems });
     if (!membership) return reading();
-    if (membership.role === "leaderless")
-      return reading({ role: "manager", networks: { kind: "silent", reason: leaderless } });
+    if (membership.role === "leaderless") {
+      const { failure } = membership;
+      return reading(
+        { role: "manager", networks: { kind: "silent", reason: failure ?? leaderless } },
+        failure !== undefined && desired.length > 0
+          ? [{ code: "docker-network-missing", facts: { kind: "swarmFailed", failure } }]
+          : [],
+      );
+    }
     if (membership.role === "worker") {
       const key = JSON.stringify([membership, names, desired]);
       const remembered = !isFresh && this.#answer?.key === key ? this.#answer.networks : undefined;
@@ -84,15 +89,10 @@ export class SwarmNode {
     const networks = await readSwarmNetworks(engine, listed, names, mayGo, signal);
     const managers = isUsed ? await readManagers(engine, signal) : [];
     const isLeader = managers.some((each) => each.isLeader && each.nodeId === membership.nodeId);
-    const labels = isLeader && desired.length > 0 ? watchedLabels : [];
-    const labelled = await Promise.all(labels.map((label) => readServicesLabelled(engine, label, signal)));
     const mayHaveMissedPlugin = isLeader && this.#hasEnabledPlugin;
     return reading(
       { role: isLeader ? "leader" : "manager", networks: { kind: "known", networks }, mayHaveMissedPlugin },
-      [
-        ...this.#managerProblems(desired.length > 0 && plugin === "enabled" ? managers : []),
-        ...labelProblems(labelled.flat(), networks),
-      ],
+      this.#managerProblems(desired.length > 0 && plugin === "enabled" ? managers : []),
     );
   }
 

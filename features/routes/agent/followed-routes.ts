@@ -2,7 +2,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Cidr, cidrContains, hostCidr, type Ip, isWithin } from "../../../base/addr/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
-import type { AgentContext, Dataplane, FabricView } from "../../../daemon/agent/index.ts";
+import {
+  type AgentContext,
+  type Dataplane,
+  exclusivePrefixes,
+  type FabricView,
+} from "../../../daemon/agent/index.ts";
 import type { AttachedEndpoint } from "../../../overlay/index.ts";
 import { routesKey } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -23,6 +28,8 @@ export interface Sources extends Pick<AgentContext, "kernel" | "clock" | "log"> 
   readonly dataplane: Dataplane;
   readonly wireguard: NodeWireguard;
 }
+
+const exclusive = new WeakMap<FabricView, (node: string) => Cidr[]>();
 
 export class FollowedRoutes {
   readonly #sources: Sources;
@@ -80,8 +87,9 @@ export class FollowedRoutes {
     return network !== undefined;
   }
 
+  /** Leaves out the static addresses of other nodes, whose containers may use another gateway. */
   blocksOf(node: string): Cidr[] {
-    return (this.#sources.dataplane.view.prefixes.get(node) ?? []).map(({ cidr }) => cidr);
+    return exclusive.getOrInsertComputed(this.#sources.dataplane.view, exclusivePrefixes)(node);
   }
 
   /** Returns the addresses from which the containers and the host of a node reach a gateway. */

@@ -116,9 +116,11 @@ export class GatewayProbes {
       }
       for (const gateway of farewells)
         if (gateway !== self) this.tell(source, addressOf(gateway), range, farewellOffset);
-      return resets.flatMap((each) =>
-        each.ack === ack + farewellOffset ? { range, from: each.source } : [],
+      // A node that repeats its farewell must not multiply the gateway's work.
+      const senders = new Set(
+        resets.flatMap((each) => (each.ack === ack + farewellOffset ? each.source : [])),
       );
+      return [...senders].map((from) => ({ range, from }));
     });
   }
 

@@ -80,7 +80,9 @@ export class HostReader {
         capturesHost && !gateways.includes(self) ? route.range : [],
       ),
       local: endpoints.flatMap(({ addresses }) => addresses),
-      remote: others.flatMap((node) => followed.blocksOf(node).map(cidrLast)),
+      remote: others
+        .flatMap((node) => dataplane.view.prefixes.get(node) ?? [])
+        .map(({ cidr }) => cidrLast(cidr)),
     });
   }
 

@@ -1,5 +1,6 @@
 /** The part that tells the dry run of an upgrade which containers and CNI lists of this node the finish will change. */
 import { agentPart, cniPart, containerNamesPart, dataplanePart } from "../../../daemon/agent/index.ts";
+import { enginePart } from "../../docker/engine-part.ts";
 import { containersPart } from "../../docker/part.ts";
 import { policyPart } from "../../policy/agent/part.ts";
 
@@ -11,6 +12,7 @@ export const runtimeDefaultsPart = agentPart({
     policies: policyPart,
     docker: containersPart,
     names: containerNamesPart,
+    engine: enginePart,
   },
   open: (_context, needed) => ({
     answers: { "closing-runtimes": async () => (await import("./changes.ts")).answerChanges(needed) },

@@ -14,6 +14,8 @@ const sentences: Readonly<Record<keyof RuntimeChanges, string>> = {
     "Stop admitting these containers to policies by labels that they have from their images; for podman, the list may also name others, which change at their next start if at all. To keep their access, first recreate them with the label `heddle.from-image=true`:",
   members:
     "Put these pods and containers under the policies that select a container which shares their address. To keep one as it is, first recreate that container without the selected label:",
+  services:
+    "Let policies select the tasks of these Swarm services by their `deploy.labels`. To keep one as it is, first remove the selected label with `docker service update --label-rm`:",
 };
 
 /** The step of the closed defaults names the nodes that do not answer. */

@@ -29,10 +29,9 @@ function ofDocker(containers: readonly ContainerFacts[]) {
       spansHosts: () => true,
       published: () => [],
       elsewhere: () => [],
-      holders: () => [],
+      undiverted: () => [],
       hiddenAt: () => undefined,
       optionsOf: () => ({}),
-      isDiverted: no,
       hasPublicIpv6: no,
       isEngineDns: no,
       isUnnamed: no,
@@ -42,11 +41,11 @@ function ofDocker(containers: readonly ContainerFacts[]) {
 }
 
 test("a difference of Docker names only the tenant's containers", () => {
-  const more = { hasNdots: true };
+  const more = { hasHostGateway: true };
   expect(
     ofDocker([container("a", "physics", more), container("b", "default", more), container("c", "genomics")]),
   ).toMatchObject([
-    { tenant: "physics", code: "docker-difference", summary: expect.stringMatching(/hosts: a$/) },
+    { tenant: "physics", code: "docker-difference", summary: expect.stringMatching(/host: a$/) },
   ]);
 });
 

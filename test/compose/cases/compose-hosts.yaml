@@ -53,14 +53,6 @@ x-comparison:
       container: hosts-zeroconf-1
       observations: "^zeroconf-1 (reaches|resolves)"
       cure: { zeroconf: { networks: { default: { link_local_ips: null } } } }
-    - id: own-dns
-      container: hosts-selfish-1
-      observations: "^selfish-1 resolves .*(db|old)"
-      cure: { selfish: { dns: null } }
-    - id: ndots
-      container: hosts-searching-1
-      observations: "^searching-1 resolves (db|legacy-db|the (ID|name) of db-1) "
-      cure: { searching: { dns_opt: null } }
     - id: host-gateway
       container: hosts-linked-1
       observations: "^linked-1 reaches host.docker.internal:(?!8090)"

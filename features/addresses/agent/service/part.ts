@@ -65,6 +65,7 @@ export const serviceAddressesPart = agentPart({
     return {
       value: services,
       unreachable,
+      balancedAddresses: (service) => services.addressesOf(service),
       hostUses: () => (services.byName.size > 0 ? { serviceRanges: services.ranges } : {}),
       start: () => balancer.start(),
       desired: (state) => {

@@ -9,7 +9,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { type ComponentStatus, statusRow } from "../../../../api/index.ts";
-import type { Cidr } from "../../../../base/addr/index.ts";
+import { type Cidr, cidrContains, type Ip } from "../../../../base/addr/index.ts";
 import { detach } from "../../../../base/defects/index.ts";
 import { faultOfMessage } from "../../../../base/errors/index.ts";
 import type { Problem } from "../../../../base/problems/index.ts";
@@ -107,6 +107,13 @@ export class ServiceAddresses {
   /** The ranges that this node balances; the same object until they change. */
   get ranges(): readonly Cidr[] {
     return this.#ranges;
+  }
+
+  /** Returns the addresses of a service, without those in a range that is left to the host; undefined while it has none. */
+  addressesOf(service: string): readonly Ip[] | undefined {
+    const { addresses = [] } = this.#services.get(encodeURIComponent(service)) ?? {};
+    if (addresses.length === 0) return undefined;
+    return addresses.filter((ip) => this.#ranges.some((range) => cidrContains(range, ip)));
   }
 
   /** Sets the networks and addresses by which this node reaches instances. */

@@ -4,7 +4,7 @@
  * change of its elements.
  */
 import { type Family, familyOf, type Ip } from "../../../../base/addr/index.ts";
-import type { ServiceAddress, ServiceTarget } from "../../../../overlay/index.ts";
+import { everyPort, type ServiceAddress, type ServiceTarget } from "../../../../overlay/index.ts";
 import { hashedSlots, weightedSlots } from "./slots.ts";
 
 /** They exist only while the node has a public address. */
@@ -16,6 +16,10 @@ export const mapNames = [
   "services6",
   "instances4",
   "instances6",
+  "whole4",
+  "whole6",
+  "hosts4",
+  "hosts6",
   "own4",
   "own6",
   ...publicMapNames,
@@ -60,6 +64,14 @@ export function serviceElements(
       const slots = isSticky ? hashedSlots(reached) : weightedSlots(reached);
       const chain = prefix + (isSticky ? stickyChain : `random_${slots.length}`);
       if (chain !== stickyChain) chains.add(chain);
+      for (const { ip } of reached) put(`own${family}`, `${to} . ${ip} . ${ip}`);
+      if (port === everyPort) {
+        // Such a service lies in one network, and has no public address.
+        if (map !== "services") continue;
+        put(`whole${family}`, to, `goto ${chain}`);
+        for (const [slot, { ip }] of slots.entries()) put(`hosts${family}`, `${to} . ${slotText(slot)}`, ip);
+        continue;
+      }
       put(`${map}${family}`, `${to} . ${port}${keyEnd}`, `goto ${chain}`);
       for (const [slot, target] of slots.entries())
         put(
@@ -67,7 +79,6 @@ export function serviceElements(
           `${to} . ${port} . ${slotText(first + slot)}`,
           `${target.ip} . ${target.port}`,
         );
-      for (const { ip } of reached) put(`own${family}`, `${to} . ${ip} . ${ip}`);
     }
   };
   const groups = [

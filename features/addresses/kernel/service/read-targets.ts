@@ -3,9 +3,10 @@ import { familyOf, type Ip } from "../../../../base/addr/index.ts";
 import type { Kernel } from "../../../../kernel/index.ts";
 import { declared } from "../../declared.ts";
 
-interface Tuple {
-  readonly concat?: readonly unknown[];
-}
+/** A single value, or a concatenation. */
+type Tuple = string | { readonly concat?: readonly unknown[] };
+
+const partsOf = (tuple: Tuple) => (typeof tuple === "string" ? [tuple] : (tuple.concat ?? []));
 
 interface ListedObject {
   readonly map?: { readonly name: string; readonly elem?: readonly (readonly [Tuple, Tuple])[] };
@@ -19,10 +20,11 @@ export async function readServiceTargets(
 ): Promise<readonly string[]> {
   const { family, name: table } = declared.tables.services;
   const objects = ((await kernel.nftTable(family, table)) ?? []) as readonly ListedObject[];
-  const valuesIn = (name: string) =>
+  const valuesIn = (name: string, ...start: readonly unknown[]) =>
     (objects.find(({ map }) => map?.name === `${name}${familyOf(address)}`)?.map?.elem ?? [])
-      .filter(([{ concat: key = [] }]) => key[0] === address && key[1] === port)
-      .map(([, value]) => value);
-  if (valuesIn("services").length === 0) return [];
-  return [...new Set(valuesIn("instances").map(({ concat = [] }) => String(concat[0])))];
+      .filter(([key]) => start.every((part, at) => partsOf(key)[at] === part))
+      .map(([, value]) => String(partsOf(value)[0]));
+  if (valuesIn("services", address, port).length > 0)
+    return [...new Set(valuesIn("instances", address, port))];
+  return valuesIn("whole", address).length > 0 ? [...new Set(valuesIn("hosts", address))] : [];
 }

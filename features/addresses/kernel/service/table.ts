@@ -4,6 +4,7 @@
  * - `random_N` draws one of N slots, `sticky` that of the client's address. The slot is kept in the packet's priority,
  *   which only the first packet of a connection passes, and looked up with the address and port. Slot 0 always exists:
  *   it serves a packet that drew a slot right before a change removed it.
+ * - An address that forwards every port is in `whole…` and `hosts…`, whose keys have no port.
  * - Both NAT hooks run just before the usual priority, because a service address counts as local on every node: ports
  *   that Docker or Heddle publish on all local addresses must not take its packets. A packet to a port without an
  *   instance keeps its destination for the same reason.
@@ -97,6 +98,10 @@ const types: Readonly<Record<MapName, string>> = {
   services6: "ipv6_addr . inet_service : verdict",
   instances4: "ipv4_addr . inet_service . classid : ipv4_addr . inet_service",
   instances6: "ipv6_addr . inet_service . classid : ipv6_addr . inet_service",
+  whole4: "ipv4_addr : verdict",
+  whole6: "ipv6_addr : verdict",
+  hosts4: "ipv4_addr . classid : ipv4_addr",
+  hosts6: "ipv6_addr . classid : ipv6_addr",
   own4: "ipv4_addr . ipv4_addr . ipv4_addr",
   own6: "ipv6_addr . ipv6_addr . ipv6_addr",
   public4: "ipv4_addr",
@@ -127,7 +132,10 @@ function hooks(place: BalancingPlace): readonly Chain[] {
         (family) => `iifname != "${hostPrefix}*" ${lookup("outside", family)}`,
       ),
       ...(hook === "prerouting" ? networkRules(place) : []),
-      ...[...new Set(destinations.map(({ family }) => family))].map((family) => lookup("services", family)),
+      ...[...new Set(destinations.map(({ family }) => family))].flatMap((family) => [
+        lookup("services", family),
+        `${transport} ${protocols[family]} daddr vmap @whole${family}`,
+      ]),
       ...destinations.map(({ range, ip }) => `${ip} daddr ${range} dnat ${ip} to ${ip} daddr`),
     ]);
   return [
@@ -184,9 +192,12 @@ function sourceRules(
   ];
 }
 
-const instanceLookups = ([4, 6] as const).map((family) => {
+const instanceLookups = ([4, 6] as const).flatMap((family) => {
   const ip = protocols[family];
-  return `${transport} dnat ${ip} to ${ip} daddr . th dport . meta priority map @instances${family}`;
+  return [
+    `${transport} dnat ${ip} to ${ip} daddr . th dport . meta priority map @instances${family}`,
+    `dnat ${ip} to ${ip} daddr . meta priority map @hosts${family}`,
+  ];
 });
 
 /** The name of a chain determines its rules. */

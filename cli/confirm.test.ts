@@ -70,7 +70,7 @@ const withOption: Readonly<Record<string, readonly string[]>> = {
 
 /** They delete or replace only what their arguments, their input or their own name says. */
 const named =
-  words(`init, up, server, agent, reload, server leave, server move, server forget, server expect, consul redirect, doctor,
+  words(`init, up, server, agent, reload, server leave, server move, server forget, server expect, doctor,
   network create, network update, peer add, peer update, peer rm, route add, route rm,
   bgp peer add, bgp peer rm, service register, service deregister, service maintenance, service release-address,
   kv put, kv import, render, lock, event fire, plan, node maintenance, node relays, node revoke, lease, tenant add, tenant update,

@@ -1,4 +1,4 @@
-/** `heddle consul import | redirect | switch | finish`. The server of this host does the work, also if the command is interrupted. */
+/** `heddle consul import | switch | finish`. The server of this host does the work, also if the command is interrupted. */
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { formatDuration, formatNumber, someOf } from "../../base/text/index.ts";
 import type { ConsulMoveOutcome as Outcome } from "../../features/index.ts";
@@ -26,36 +26,15 @@ export async function importFromConsul(options: MoveOptions): Promise<void> {
   );
 }
 
-export async function redirect(
-  nodes: readonly string[],
-  options: RemoteOptions & { readonly off?: boolean },
-) {
-  const outcome = await run(options, "redirect", { nodes, off: options.off ?? false });
-  const { redirected, notes } = outcome;
-  const state =
-    redirected.length === 0
-      ? "No running host is redirected, so their clients reach Consul itself."
-      : `On ${someOf(redirected, namedMax)}, Heddle answers DNS and passes HTTP on to Consul.`;
-  print(options, outcome, () => [state, ...notes].join("\n"));
-}
-
 export async function switchSides(options: MoveOptions & { readonly back?: boolean }): Promise<void> {
   const { dryRun = false, force = false, back = false } = options;
   const outcome = await run(options, "switch", { dryRun, force, back });
   const { stage, heldMs } = outcome;
   const waited = heldMs === undefined ? "" : ` Requests waited for at most ${formatDuration(heldMs)}.`;
-  const next = {
-    beside:
-      outcome.redirected.length > 0
-        ? "\nThe hosts still pass requests on to it; `heddle consul redirect --off` ends that."
-        : "",
-    switched:
-      "Next, stop and disable Consul on all hosts, and run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.",
-  };
+  const next =
+    "Next, stop and disable Consul on all hosts, and run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.";
   const result =
-    stage === "beside"
-      ? `Consul is the authority.${waited}${next.beside}`
-      : `Heddle is the authority.${waited}\n${next.switched}`;
+    stage === "beside" ? `Consul is the authority.${waited}` : `Heddle is the authority.${waited}\n${next}`;
   report(options, outcome, stage === "finished" ? "The move is finished." : result);
 }
 

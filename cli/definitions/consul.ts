@@ -34,18 +34,6 @@ export function defineConsul(program: Command): void {
   remote(
     define(
       consul,
-      "redirect",
-      "try hosts before the switch: Heddle answers their DNS, and passes their HTTP on to Consul",
-      "heddle consul redirect web1 web2",
-      "heddle consul redirect --off",
-    ),
-  )
-    .argument("[nodes...]", "names of the nodes (default: all)")
-    .option("--off", "give the clients back to Consul's own ports")
-    .action(async (nodes, options) => (await commands()).redirect(nodes, options));
-  remote(
-    define(
-      consul,
       "switch",
       "make Heddle the authority on all hosts together; clients keep their tokens, sessions and locks",
       "heddle consul switch",

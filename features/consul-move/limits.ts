@@ -34,8 +34,6 @@ export const consulMoveLimits = {
   lockDelayProbesMax: 640,
   /** Interval at which servers look after the Consul that was left. */
   watchEveryMs: 3000,
-  /** Interval at which servers copy external nodes and queries while hosts are redirected before the switch. */
-  catalogCopyEveryMs: 15_000,
   /** Maximum number of findings of one kind that a host reports. */
   findingsMax: 50,
 } as const;

@@ -6,6 +6,7 @@
  *        └───────── returning ───┘
  *
  * Consul is the authority in `beside`, and Heddle in `switched` and `finished`. In the other two stages, all hosts hold requests.
+ * In `beside`, a host is redirected only for the seconds around a hold, and passes its HTTP requests on to Consul.
  */
 import * as z from "zod";
 
@@ -63,10 +64,16 @@ export function noDifference(kind: string): Difference {
 export const questionKind = "consul-move";
 
 /** A question carries no order, because any node may ask. It only makes the agent read its order at once. */
-export const questionShape = z.object({ kind: z.literal(questionKind), isSurvey: z.boolean() });
+export const questionShape = z.object({
+  kind: z.literal(questionKind),
+  /** Release 0.10.0 requires this field, and only its servers set it. */
+  isSurvey: z.boolean(),
+  wants: z.enum(["survey"]).optional(),
+});
+export type Question = Omit<z.infer<typeof questionShape>, "kind" | "isSurvey">;
 
-export const hostReportShape = z.object({
-  isRedirected: z.boolean(),
+/** Strict, so that the report of release 0.10.0 does not pass for one. */
+export const hostReportShape = z.strictObject({
   stage: stageShape,
   round: z.int(),
   /** Absent once the host has carried out the order of that round. */
@@ -85,7 +92,6 @@ export type HostReport = z.infer<typeof hostReportShape>;
 
 export const outcomeShape = findingsShape.extend({
   stage: stageShape,
-  redirected: sentences.describe("The nodes that redirect Consul's ports."),
   differences: z.array(
     differenceShape.extend({ counts: z.object({ create: z.int(), change: z.int(), delete: z.int() }) }),
   ),

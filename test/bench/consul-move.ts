@@ -1,7 +1,7 @@
 /**
  * The move of a real Consul site with ACLs, a client agent and three servers, for each number of keys: the first import, then rounds of
- * `switch`, `switch --back` and `redirect --off`. A client of the client agent writes a key every 20 ms meanwhile, and its longest
- * request is the wait. Each round also compares requests that Heddle passes on to Consul with those that reach Consul directly.
+ * `switch` and `switch --back`. A client of the client agent writes a key every 20 ms meanwhile, and its longest
+ * request is the wait.
  *
  * At last, a session with a TTL of 10 s holds a lock. A switch must then fit into 5 s, or be refused before it holds a request.
  */
@@ -11,7 +11,7 @@ import { ConsulConnection, isReset, nowMs } from "../lab/consul-connection.ts";
 import { ConsulSite } from "../lab/consul-site.ts";
 import { consulProgram } from "./consul-agent.ts";
 import { chosenRounds, type OwnOptions } from "./options.ts";
-import { type BenchResult, type BenchRow, benchRow, machine, median } from "./result.ts";
+import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
 const link = "bench";
 const probeEveryMs = 20;
@@ -19,7 +19,6 @@ const renewEveryMs = 5000;
 const valueBytes = 100;
 /** Consul's limit. */
 const operationsPerTransaction = 64;
-const requestsPerRound = 300;
 
 export async function measureConsulMove(options: OwnOptions): Promise<BenchResult> {
   if (consulProgram) process.env["HEDDLE_TEST_CONSUL"] = consulProgram;
@@ -45,7 +44,6 @@ export async function measureConsulMove(options: OwnOptions): Promise<BenchResul
 async function measureSite(site: ConsulSite, keys: number, rounds: number): Promise<BenchRow[]> {
   const figures = new Map<string, number[]>();
   const add = (metric: string, value: number) => figures.set(metric, [...(figures.get(metric) ?? []), value]);
-  const latencies = { passed: [] as Latency[], direct: [] as Latency[] };
   await fill(site, keys);
   await site.startHeddle();
   add("import_ms", await timeOf(() => site.move("import")));
@@ -57,20 +55,9 @@ async function measureSite(site: ConsulSite, keys: number, rounds: number): Prom
       add(`${name}_held_ms`, result.heldMs ?? Number.NaN);
       add(`${name}_command_ms`, tookMs);
     }
-    latencies.passed.push(await measureLatency(site));
-    await site.move("redirect --off");
-    latencies.direct.push(await measureLatency(site));
   }
-  const passedOn = (["get", "put"] as const).map((method) =>
-    benchRow({
-      metric: `passed_on_${method}_ms`,
-      heddle: latencies.passed.map((each) => each[method]),
-      peers: { consul: latencies.direct.map((each) => each[method]) },
-      isPaired: true,
-    }),
-  );
   const plain = [...figures].map(([metric, heddle]) => benchRow({ metric, heddle, peers: {} }));
-  return [...plain, ...passedOn, ...(await measureWithShortSession(site))];
+  return [...plain, ...(await measureWithShortSession(site))];
 }
 
 const switches = [
@@ -147,22 +134,6 @@ async function whileProbing<T>(site: ConsulSite, work: () => Promise<T>) {
   const [result] = await Promise.all([work().finally(() => done.abort()), probe()]);
   connection.close();
   return { result, waitMs, tookMs: nowMs() - startMs };
-}
-
-/** Medians, in milliseconds. */
-type Latency = Readonly<Record<"get" | "put", number>>;
-
-async function measureLatency(site: ConsulSite): Promise<Latency> {
-  const connection = connect(site);
-  const medianOf = async (line: string, body?: () => string) => {
-    const times: number[] = [];
-    while (times.length < requestsPerRound) times.push(await timeOf(() => send(connection, line, body?.())));
-    return median(times);
-  };
-  const put = await medianOf("PUT /v1/kv/probe", () => `${nowMs()}`);
-  const get = await medianOf("GET /v1/kv/probe");
-  connection.close();
-  return { get, put };
 }
 
 async function timeOf(work: () => Promise<unknown>): Promise<number> {

@@ -81,7 +81,8 @@ beforeAll(async () => {
   queryId = (
     await site.ask(s1, "POST /v1/query", { Name: "front", Service: { Service: "web" }, DNS: { TTL: "1m" } })
   ).ID;
-  holder = lock(c1, "jobs", "sleep", "900");
+  // That is the default of Go's library, with which one failed query loses the lock.
+  holder = lock(c1, "-monitor-retry=0", "jobs", "sleep", "900");
   await waitFor("the lock", () => holderOf("jobs/.lock"));
   await site.startHeddle();
 });
@@ -153,15 +154,18 @@ test("a change in Heddle before the switch cannot take effect with it", async ()
   await declare({});
 });
 
-test("a redirected host answers DNS itself, and passes HTTP on to Consul", async () => {
-  await site.move("redirect c1");
-  expect(site.dig(c1, "web.service.heddle")).toEqual([c1.address]);
-  expect(site.dig(s1, "web.service.heddle")).not.toContain(c1.address);
-  expect(await site.answering(c1)).toBe("Consul");
+test("an aborted switch leaves no host redirected, and Consul answers all names until then", async () => {
   await register("late", 81);
-  await expect.poll(() => site.dig(c1, "late.service.consul"), patiently).toEqual([c1.address]);
-  await site.move("redirect --off");
+  const curl = `curl -so /dev/null --interface 127.85.0.1 -X PUT -H X-Consul-Token:${site.tokens.management}`;
+  const stray = s1.start([...curl.split(" "), "http://127.0.0.1:8500/v1/kv/stray?flags=[1-100000]"]);
+  const switching = site.tryMove("switch");
+  await waitFor("the redirect", () => site.isRedirected(c1));
   expect(site.dig(c1, "web.service.heddle")).not.toContain(c1.address);
+  expect(site.dig(c1, "late.service.consul")).toEqual([c1.address]);
+  expect((await switching).stderr).toContain("key stray changed while all hosts held their requests");
+  await stray.killHard();
+  await site.ask(s1, "DELETE /v1/kv/stray");
+  expect(site.hosts.filter((host) => site.isRedirected(host))).toEqual([]);
   expect(holder.running).toBe(true);
 });
 
@@ -180,7 +184,7 @@ test("the switch keeps keys, tokens, names, sessions and locks", async () => {
   expect((await site.http(c1, "GET /v1/kv/jobs/.lock", { token: appToken })).status).toBe(403);
   for (const name of ["web.service", "filed.service", "probed.service", "front.query", `${queryId}.query`])
     expect(site.dig(s1, `${name}.consul`), name).toEqual([c1.address]);
-  expect(site.dig(c1, "db.service.consul")).toEqual(["192.0.2.7"]);
+  expect(site.dig(c1, "db.service.heddle")).toEqual(["192.0.2.7"]);
   expect(await holderOf("jobs/.lock")).toBe(session);
   expect(await lock(s1, "-timeout", "1s", "jobs", "true").ended).not.toBe(0);
   expect(await site.ask(c1, `PUT /v1/kv/delayed?acquire=${session}`)).toBe(false);
@@ -209,7 +213,6 @@ test("a token for Consul's operator routes keeps these, and needs a new policy f
 });
 
 test("no client reaches the outdated Consul, whatever happens to the redirect", async () => {
-  expect((await site.tryMove("redirect --off")).stderr).toContain("switch --back");
   expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");
   // The way back must not count this as a restore.
   expect(await site.http(s1, "PUT /v1/snapshot", { token: "", body: "x" })).toMatchObject({ status: 403 });
@@ -242,7 +245,7 @@ test("the way back brings all that was written, and no lock gets a second holder
   await site.ask(c1, `PUT /v1/kv/deleted?acquire=${ended}`, "1");
   await site.ask(c1, `PUT /v1/session/destroy/${ended}`);
   expect(await site.move("switch --back")).toMatchObject({ stage: "beside", losses: [] });
-  await site.move("redirect --off");
+  expect(site.hosts.filter((host) => site.isRedirected(host))).toEqual([]);
   expect(await site.answering(c1)).toBe("Consul");
   expect(await site.http(c1, "GET /v1/kv/app/color?raw", { token: newToken })).toEqual({
     status: 200,
@@ -275,7 +278,7 @@ test("after the finish Heddle has Consul's ports, also when it restarts", async 
   expect(await site.move("finish")).toMatchObject({ stage: "finished" });
   expect(await site.move("finish")).toMatchObject({ stage: "finished" });
   expect(holder.running).toBe(true);
-  expect(c1.run(["nft", "list", "table", "inet", "heddle_consul"])).not.toContain("dport set");
+  expect(site.isRedirected(c1)).toBe(false);
   expect(await raw(c1, "app/color")).toBe("green");
   await site.heddle(c1).stop();
   await site.restartHeddle(c1);

@@ -134,7 +134,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "a move from Consul": {
     target: node,
     tables: (isOdd) => [
-      redirectTable({ tcp: [{ ip: node, port: 8500 }], udp: [], spare: [18_500] }, isOdd ? "new" : "all"),
+      redirectTable({ http: [{ ip: node, port: 8500 }], dns: [], spare: [18_500] }, isOdd ? "new" : "all"),
     ],
   },
   etcd: {

@@ -225,6 +225,10 @@ export class ConsulSite {
     return (await this.ask(host, "GET /v1/agent/self")).Config.HeddleVersion ? "Heddle" : "Consul";
   }
 
+  isRedirected(host: Host): boolean {
+    return host.run(["nft", "list", "table", "inet", "heddle_consul"]).includes("dport set");
+  }
+
   /** Returns the sorted answers of the host's port of Consul's DNS. */
   dig(host: Host, ...question: readonly string[]): string[] {
     const { stdout } = host.tryRun([

@@ -23,12 +23,12 @@ beforeEach(async () => {
 });
 afterEach(() => site?.dispose());
 
-test("`redirect --off` before the first import leaves the fabric's own keys and tokens protected", async () => {
+test("a refused switch before the first import leaves the fabric's own keys and tokens protected", async () => {
   expect(await refusalOf("kv put own 1")).toBeUndefined();
   expect(
     await refusalOf("acl token create --description own --templated-policy builtin/dns"),
   ).toBeUndefined();
-  await site.move("redirect --off");
+  expect(await refusalOf("consul switch")).toBeDefined();
   expect(await refusalOf("consul import")).toContain("would replace or delete 1 key of this fabric");
   await site.move("import --force");
   expect(JSON.stringify(JSON.parse((await heddle("acl token ls --json")).stdout))).toContain('"own"');

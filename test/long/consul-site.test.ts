@@ -321,15 +321,10 @@ test("the switch keeps every write, lock and watch, and Patroni's primary", asyn
 test("the way back keeps every write, and no lock gets a second holder", async () => {
   wayBack = await move("switch --back");
   expect(await answering()).toEqual(["Consul"]);
+  expect(site.hosts.filter((host) => site.isRedirected(host))).toEqual([]);
   await expectClientsToFollow("returned");
   // Consul cannot take the session of this lock's holder, which began on Heddle.
   expect(traffic.events("lost").map(({ text }) => text)).toContain("long");
-  await expectUndisturbedPrograms();
-});
-
-test("without the redirect, the clients use Consul as before", async () => {
-  await move("redirect --off");
-  await expectClientsToFollow("direct");
   await expectUndisturbedPrograms();
 });
 
@@ -357,5 +352,5 @@ test("Patroni changes its primary on request, with Heddle alone", async () => {
   await expect
     .poll(() => site.dig(s1, "master.pg.service.consul"), patiently)
     .toEqual([replica.host.address]);
-  expect(replica.sql("select count(*), pg_is_in_recovery() from stages")).toBe("6|f");
+  expect(replica.sql("select count(*), pg_is_in_recovery() from stages")).toBe("5|f");
 });

@@ -178,6 +178,7 @@ async function expectWhollyOn(side: Side, prefix: string): Promise<void> {
   await clients.progress();
   const acknowledged = clients.acknowledgedKeys();
   for (const host of site.hosts) {
+    await expect.poll(() => site.isRedirected(host), { timeout: settleMs }).toBe(side === "Heddle");
     expect(await site.answering(host), host.name).toBe(side);
     const entries: { Key: string; Value: string }[] = await site.ask(
       host,
@@ -203,7 +204,6 @@ test.for(cases)(
     const { from, to, held } = directions[line];
     const prefix = `case-${task.id}`;
     if ((await settledSide()) !== from) await site.move(line === "switch" ? "switch --back" : "switch");
-    if (step === "during the redirect") await site.move("redirect --off");
     clients.use(prefix);
     await waitFor("a holder of the lock", () => clients.tenures().length > 0);
 

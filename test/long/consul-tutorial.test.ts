@@ -146,7 +146,7 @@ function withOneClient(text: string): string {
 }
 
 test(
-  "before the switch, a purge gives the clients of a redirected host back to Consul",
+  "before the switch, a client joins with a narrow token, and a purge leaves Consul as it was",
   () => {
     const starts: Interlude = async (machine) => {
       await startConsulService([machine("host1")], [machine("host2")]);
@@ -155,8 +155,7 @@ test(
     const purges: Interlude = async (machine) => {
       const server = machine("host1");
       const client = machine("host2");
-      server.sh("heddle consul redirect");
-      await expectClean([server, client], /passes HTTP on to Consul/, "blue");
+      await expectClean([server, client], /Consul is the authority/, "blue");
       for (const [host, line] of [
         [client, "apt purge -y heddle"],
         [server, "heddle down --purge"],
@@ -164,8 +163,7 @@ test(
         expect(host.sh("nft list tables")).toContain(table);
         host.sh(line);
         expect(host.sh("nft list tables"), line).not.toContain(table);
-        // The unit of the redirect would load this file at the next boot.
-        host.sh("test ! -e /var/lib/heddle/consul/redirect.nft");
+        host.sh("test ! -e /var/lib/heddle/consul/access.json");
         expect(answering(host)).toBe("Consul");
         expect(addressesOfWeb(host)).toHaveLength(2);
       }

@@ -125,7 +125,6 @@ const rows = `
 /v1/heddle/checks | GET | - | node:read service:read | empty part yes yes
 /v1/heddle/consul/order | GET | - | - | yes yes yes no
 /v1/heddle/consul/import | POST | acl:write operator:write | - | no no no no
-/v1/heddle/consul/redirect | POST | acl:write operator:write | - | no no no no
 /v1/heddle/consul/switch | POST | acl:write operator:write | - | no no no no
 /v1/heddle/consul/finish | POST | acl:write operator:write | - | no no no no
 /v1/heddle/containers | GET | operator:read | node:read service:read | no no yes yes

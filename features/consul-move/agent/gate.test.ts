@@ -83,6 +83,14 @@ test("after a switch only an index of the new side waits as long as its client a
   expect(await targetFor("/v1/kv/c?index=3514")).toBe("/v1/kv/c?index=3514");
 });
 
+test("the end of a redirect closes a watch's connection, and Consul answers its next query at once", async () => {
+  const { consul, gate, send } = setUp();
+  const reading = send("GET", "/v1/kv/a?index=3514");
+  gate.drain();
+  (await consul.called(2)).answer({ "X-Consul-Index": "3514" });
+  expect((await reading).headers).toMatchObject({ Connection: "close", "X-Consul-Index": "1" });
+});
+
 test("without a decision requests fail, and reach neither side", async () => {
   const { consul, heddle, gate, send, clock } = setUp();
   gate.hold(1000);

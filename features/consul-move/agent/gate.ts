@@ -78,9 +78,11 @@ export class Gate {
   around(heddle: ApiHandler): ApiHandler {
     return async (request) => {
       const response = await this.#answer(request, heddle);
-      return this.#isDraining
-        ? { ...response, headers: { ...response.headers, Connection: "close" } }
-        : response;
+      if (!this.#isDraining) return response;
+      // Go repeats a query after a reset only on a connection that has had an answer. A low index gets one from Consul at once.
+      const isWatch = this.#side === "consul" && /[?&]index=/.test(request.target);
+      const index = isWatch && "X-Consul-Index" in response.headers && { "X-Consul-Index": "1" };
+      return { ...response, headers: { ...response.headers, ...index, Connection: "close" } };
     };
   }
 

@@ -15,7 +15,7 @@ import { type ConsulSettings, readSettings } from "../host/consul-settings.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { type HostReport, isAhead, isHeld, type Order } from "../messages.ts";
+import { type HostReport, isAhead, isHeld, type Order, type Question } from "../messages.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
 import {
   type ConsulRegistrations,
@@ -37,7 +37,8 @@ import { filesDigest, planReturn } from "./return-registrations.ts";
 
 /** The round in which the first import copies. */
 const firstRound = 1;
-const { followEveryMs, heldFollowEveryMs, holdMaxMs, holdGraceMs, findingsMax } = consulMoveLimits;
+const { followEveryMs, heldFollowEveryMs, holdMaxMs, holdGraceMs, orderWaitMs, findingsMax } =
+  consulMoveLimits;
 
 export interface HostMoveOptions {
   readonly clock: Clock;
@@ -67,6 +68,7 @@ export class HostMove {
   readonly #heartbeats: Runner;
   #progress: Progress;
   #order: Order | undefined;
+  #orderedAtMs: number;
   /** The round whose order is carried out. */
   #doneRound: number | undefined;
   #failure: unknown;
@@ -78,6 +80,7 @@ export class HostMove {
   constructor(options: HostMoveOptions) {
     this.#options = options;
     this.#progress = options.files.progress();
+    this.#orderedAtMs = options.clock.monotonicMs();
     this.#setGate(holdMaxMs);
     const { consul, registrations, clock } = options;
     const heartbeats = new ConsulHeartbeats(registrations, clock);
@@ -115,7 +118,7 @@ export class HostMove {
     return this.#runner.close();
   }
 
-  async report(isSurvey: boolean): Promise<HostReport> {
+  async report({ wants }: Question): Promise<HostReport> {
     this.#runner.request();
     await this.#runner.caughtUp();
     const { stage, round } = this.#progress;
@@ -125,16 +128,14 @@ export class HostMove {
       stage,
       round,
       pending,
-      isRedirected: this.#options.redirect.isOn,
-      survey: isSurvey && stage !== "finished" ? await this.#survey() : undefined,
+      survey: wants === "survey" && stage !== "finished" ? await this.#survey() : undefined,
     };
   }
 
   row(): ComponentStatus {
-    const { clock, redirect } = this.#options;
+    const { clock } = this.#options;
     return moveRow({
       ...this.#progress,
-      isRedirected: redirect.isOn,
       wasAborted: this.#order?.wasAborted ?? false,
       isOverdue: clock.monotonicMs() > this.#heldUntilMs,
       isAhead: this.#order !== undefined && isAhead(this.#progress, this.#order),
@@ -144,13 +145,17 @@ export class HostMove {
   }
 
   async #pass(): Promise<void> {
-    const { redirect, readOrder } = this.#options;
+    const { redirect, readOrder, clock } = this.#options;
     try {
       await redirect.restore();
       if (this.#progress.stage === "finished" && this.#doneRound === this.#progress.round) return;
       const order = await readOrder();
       this.#order = order ?? this.#order;
       if (order && !isAhead(this.#progress, order)) await this.#follow(order);
+      if (order) this.#orderedAtMs = clock.monotonicMs();
+      // No switch succeeds without this host's hold, so the host needs no order to end the redirect before it.
+      else if (this.#progress.stage === "beside" && clock.monotonicMs() - this.#orderedAtMs > orderWaitMs)
+        await this.#setRedirect(false);
       this.#failure = undefined;
     } finally {
       if (isHeld(this.#progress.stage)) this.#runner.requestIn(heldFollowEveryMs);
@@ -165,6 +170,7 @@ export class HostMove {
     if (round !== this.#progress.round) {
       this.#options.log.info({ stage, round }, "the move from Consul has a new order");
       this.#enter({ ...this.#progress, stage, round }, holdMs);
+      await redirect.restore();
     }
     const isNew = this.#doneRound !== round;
     if (stage === "beside") {
@@ -209,6 +215,7 @@ export class HostMove {
   #setGate(holdMs = 0): void {
     const { gate, redirect, clock } = this.#options;
     const { stage } = this.#progress;
+    redirect.leadDns(stage !== "beside" && stage !== "switching");
     if (isHeld(stage)) {
       this.#heldUntilMs = clock.monotonicMs() + holdMs + holdGraceMs;
       gate.hold(holdMs + holdGraceMs);
@@ -330,7 +337,7 @@ function changedSettings(before: ConsulSettings, now: ConsulSettings): string[] 
   );
   if (changed.length === 0) return [];
   return [
-    `Consul's settings have changed since Heddle read them (${changed.join(", ")}); end the redirect of this host, and repeat its set-up`,
+    `Consul's settings have changed since Heddle read them (${changed.join(", ")}); repeat the set-up of this host`,
   ];
 }
 

@@ -7,7 +7,6 @@ import { isHeld, type Stage } from "../messages.ts";
 export interface MoveFacts {
   readonly stage: Stage;
   readonly round: number;
-  readonly isRedirected: boolean;
   readonly wasAborted: boolean;
   /** The host has held requests for longer than a switch may last. */
   readonly isOverdue: boolean;
@@ -20,14 +19,11 @@ export interface MoveFacts {
 }
 
 export function moveRow(facts: MoveFacts): ComponentStatus {
-  const { stage, round, isRedirected, wasAborted } = facts;
+  const { stage, round, wasAborted } = facts;
   const aborted = wasAborted ? "the last switch was aborted; " : "";
-  const passes = isRedirected
-    ? "this host answers DNS and passes HTTP on to Consul"
-    : "Heddle has spare ports";
   const [lead = "", next = ""] = {
     beside: [
-      `${aborted}Consul is the authority, and ${passes}`,
+      `${aborted}Consul is the authority, and Heddle has spare ports`,
       round === 0
         ? "next, run `heddle consul import --dry-run` on a server"
         : "next, run `heddle consul switch` on a server",
@@ -40,7 +36,7 @@ export function moveRow(facts: MoveFacts): ComponentStatus {
     ],
     finished: ["Heddle is the authority, and the move is finished", ""],
   }[stage];
-  return statusRow("consul", problemsOf(facts), { lead, ok: next, details: { stage, round, isRedirected } });
+  return statusRow("consul", problemsOf(facts), { lead, ok: next, details: { stage, round } });
 }
 
 function problemsOf({ stage, isOverdue, isAhead, failure, obstacles }: MoveFacts): Problem[] {

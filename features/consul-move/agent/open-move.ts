@@ -46,7 +46,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     ...(options.furtherDns ?? []),
   ];
   const spare = [...new Set(listeners.flatMap((each) => each?.port ?? []))];
-  const ports = { tcp: parsed([...http, ...https, ...dns]), udp: parsed(dns), spare };
+  const ports = { http: parsed([...http, ...https]), dns: parsed(dns), spare };
   const redirect = new Redirect({ kernel, clock, files, ports });
   const gate = new Gate({ clock, consul: passToConsul(consul), onBehind: () => move.catchUp() });
   const ofHttp = () => needs.hooks.find((hooks) => hooks.api);
@@ -91,8 +91,14 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     awaitsRights: () => !move.isImported,
     status: () => [move.row()],
     answers: {
-      [questionKind]: async (json: string) =>
-        JSON.stringify(await move.report(readMessage(questionShape, json).isSurvey)),
+      [questionKind]: async (json: string) => {
+        const question = readMessage(questionShape, json);
+        if (!question.isSurvey) return JSON.stringify(await move.report(question));
+        throw new FabricError(
+          "MOVE_REFUSED",
+          "move from Consul: the command's server runs 0.10.0; upgrade it",
+        );
+      },
     },
   };
 }

@@ -12,19 +12,24 @@ import { spareOffset } from "../host/places.ts";
 
 export interface RedirectedPorts {
   /** Consul's listeners. */
-  readonly tcp: readonly HostPort[];
-  readonly udp: readonly HostPort[];
+  readonly http: readonly HostPort[];
+  readonly dns: readonly HostPort[];
   /** All spare ports on which Heddle listens. */
   readonly spare: readonly number[];
 }
 
 /**
- * The connections that lead to Heddle. `new` are those that begin from now on, and `old` are the others. These two forms last
+ * The HTTP connections that lead to Heddle. `new` are those that begin from now on, and `old` are the others. These two forms last
  * for seconds, and recognize a connection by its client's port.
  */
 export type RedirectForm = "none" | "new" | "all" | "old";
 
-export function redirectTable({ tcp, udp, spare }: RedirectedPorts, form: RedirectForm): Table {
+/** @param hasDns DNS leads to Heddle too, in the form `all` */
+export function redirectTable(
+  { http, dns, spare }: RedirectedPorts,
+  form: RedirectForm,
+  hasDns = false,
+): Table {
   const spares = `meta l4proto { tcp, udp } th dport { ${spare.join(", ")} }`;
   const isChanging = form === "new" || form === "old";
   const towards = (protocol: string, { ip, port }: HostPort) =>
@@ -36,12 +41,12 @@ export function redirectTable({ tcp, udp, spare }: RedirectedPorts, form: Redire
     `${spares} drop`,
     `ip saddr ${ownSources} accept`,
     ...(isChanging
-      ? tcp.map((each) => `${towards("tcp", each)} tcp flags & (syn | ack) == syn add @recent { tcp sport }`)
+      ? http.map((each) => `${towards("tcp", each)} tcp flags & (syn | ack) == syn add @recent { tcp sport }`)
       : []),
-    ...tcp.map((address) => rewrite("tcp", address, condition)),
-    ...(form === "old" ? [] : udp.map((address) => rewrite("udp", address))),
+    ...http.map((address) => rewrite("tcp", address, condition)),
+    ...(hasDns && form === "all" ? dns : []).flatMap((each) => [rewrite("tcp", each), rewrite("udp", each)]),
   ];
-  const outward = Object.entries({ tcp, udp }).flatMap(([protocol, addresses]) =>
+  const outward = Object.entries({ tcp: [...http, ...dns], udp: dns }).flatMap(([protocol, addresses]) =>
     [...new Set(addresses.map(({ port }) => port))].map(
       (port) => `${protocol} sport ${port + spareOffset} ${protocol} sport set ${port}`,
     ),

@@ -44,6 +44,7 @@ export class Redirect {
   readonly #keeper: TableKeeper;
   /** Undefined while the kernel's table is unknown. */
   #form: RedirectForm | undefined;
+  #hasDns = false;
 
   constructor(options: RedirectOptions) {
     this.#options = options;
@@ -53,6 +54,12 @@ export class Redirect {
   /** True from the start of `turnOn` to the end of `turnOff`, also across restarts. */
   get isOn(): boolean {
     return existsSync(this.#options.files.paths.redirect);
+  }
+
+  /** DNS needs no hold, so it changes sides only with a decision. The next `restore` carries that out. */
+  leadDns(toHeddle: boolean): void {
+    if (toHeddle !== this.#hasDns) this.#form = undefined;
+    this.#hasDns = toHeddle;
   }
 
   /** Calls the listener when another program has changed the table, so that it calls `restore`. */
@@ -73,18 +80,23 @@ export class Redirect {
   async restore(): Promise<void> {
     if (this.#form !== undefined) return;
     if (!this.isOn) return this.#load("none");
-    await this.#load("all");
-    await this.#resetOlder();
+    try {
+      await this.#load("all");
+      await this.#reset(this.#options.ports.http, () => true);
+      this.#save();
+    } catch (error) {
+      this.#form = undefined;
+      throw error;
+    }
   }
 
   /** Afterwards only Heddle has connections to Consul. @throws KERNEL_NFT_REFUSED, KERNEL_REFUSED, FILES_WRITE_FAILED */
   async turnOn(): Promise<void> {
     if (this.isOn) return this.restore();
-    const { files, ports } = this.#options;
-    files.write("redirect", tableScript(redirectTable(ports, "all")));
+    this.#save();
     try {
       await this.#load("new");
-      await this.#resetWhen(isBetweenRequests, ports.tcp);
+      await this.#resetWhen(isBetweenRequests, this.#options.ports.http);
     } finally {
       this.#form = undefined;
     }
@@ -100,7 +112,7 @@ export class Redirect {
       drain();
       await this.#resetWhen(
         isUnused,
-        ports.tcp.map(({ ip, port }) => ({ ip, port: port + spareOffset })),
+        ports.http.map(({ ip, port }) => ({ ip, port: port + spareOffset })),
       );
     } finally {
       this.#form = undefined;
@@ -113,17 +125,17 @@ export class Redirect {
     this.#form = form;
     // The set of recent connections is emptied only when the keeper takes the table over.
     if (form === "new" || form === "old") this.#keeper.invalidate();
-    await this.#keeper.apply([redirectTable(this.#options.ports, form)]).catch((error: unknown) => {
-      this.#form = undefined;
-      throw error;
-    });
+    await this.#keeper
+      .apply([redirectTable(this.#options.ports, form, this.#hasDns)])
+      .catch((error: unknown) => {
+        this.#form = undefined;
+        throw error;
+      });
   }
 
-  async #resetOlder(): Promise<void> {
-    await this.#reset(this.#options.ports.tcp, () => true).catch((error: unknown) => {
-      this.#form = undefined;
-      throw error;
-    });
+  #save(): void {
+    const { files, ports } = this.#options;
+    files.write("redirect", tableScript(redirectTable(ports, "all", this.#hasDns)));
   }
 
   async #resetWhen(isSafe: Moment, listeners: readonly HostPort[]): Promise<void> {

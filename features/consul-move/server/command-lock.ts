@@ -9,18 +9,17 @@ import { commandKey as key } from "./keys.ts";
 const { commandLeaseMs } = consulMoveLimits;
 const retryMs = 200;
 
-/** @param waitMs for the command of another server. @throws MOVE_REFUSED, the errors of `work` and of the store */
+/** Outwaits the lock of a lost server. @throws MOVE_REFUSED, the errors of `work` and of the store */
 export async function withCommandLock<T>(
   store: Store,
   clock: Clock,
-  waitMs: number,
   work: (fenced: Store) => Promise<T>,
 ): Promise<T> {
   const { id: lease } = await store.grantLease(commandLeaseMs);
   const renew = () => store.keepAlive(lease).catch(() => undefined);
   const renewal = every(commandLeaseMs / 8, clock, () => detach("renew the lock of the move", renew()));
   try {
-    for (const untilMs = clock.monotonicMs() + waitMs; ; await clock.sleep(retryMs)) {
+    for (const untilMs = clock.monotonicMs() + 2 * commandLeaseMs; ; await clock.sleep(retryMs)) {
       const { succeeded, revision } = await store.txn({
         compare: [{ key, exists: false }],
         success: [{ op: "put", key, value: new Uint8Array(0), lease }],

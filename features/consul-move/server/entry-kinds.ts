@@ -320,4 +320,3 @@ export const kindsBeforeSessions: readonly EntryKind[] = [
   externalNodes,
 ];
 export const kindsAfterSessions: readonly EntryKind[] = [queries];
-export const catalogKinds: readonly EntryKind[] = [externalNodes, queries];

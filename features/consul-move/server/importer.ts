@@ -27,21 +27,8 @@ import {
   readAllKeys,
   readSessions,
 } from "./consul-keys.ts";
-import {
-  type Copy,
-  type CopyOptions,
-  copyEntries,
-  deletesAll,
-  emptyCopy,
-  subjectOf,
-} from "./copy-entries.ts";
-import {
-  catalogKinds,
-  type EntryKind,
-  kindsAfterSessions,
-  kindsBeforeSessions,
-  Side,
-} from "./entry-kinds.ts";
+import { type Copy, type CopyOptions, copyEntries, emptyCopy, subjectOf } from "./copy-entries.ts";
+import { type EntryKind, kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts";
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
 import type { HiddenDelays } from "./hidden-delays.ts";
 import { doubtsAbout } from "./import-doubts.ts";
@@ -202,16 +189,6 @@ export class Importer {
       .map(({ session: _, ...entry }) => entry);
     await this.#writer.writeKeys(released, []);
     await this.#writer.deleteSessions(registry.sessions().map(({ id }) => id));
-  }
-
-  /** Copies only what DNS answers from, and deletes nothing after an empty answer. */
-  async copyCatalog({ own }: MoveRecord): Promise<void> {
-    await assertManages(this.#sides);
-    this.#own = new Set(own);
-    const planned = emptyCopy();
-    await copyEntries(catalogKinds, { ...this.#options(false), isDryRun: true }, planned);
-    const kinds = catalogKinds.filter((_, at) => !planned.differences.slice(at, at + 1).some(deletesAll));
-    await copyEntries(kinds, this.#options(false), emptyCopy());
   }
 
   async #existing(kinds: readonly EntryKind[]): Promise<string[]> {

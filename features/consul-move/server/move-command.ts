@@ -3,6 +3,7 @@
  *
  * A switch copies nearly everything first. It then records the hold, waits until every host has confirmed it, copies the rest,
  * and records the new authority. Any failure before that last write ends the hold on the previous side.
+ * No command ends with a host redirected while Consul is the authority.
  */
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
@@ -14,13 +15,13 @@ import { type Findings, isAhead, isHeld, type Outcome, type Stage } from "../mes
 import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import { type Copy, emptyCopy } from "./copy-entries.ts";
 import { Importer, type Sides } from "./importer.ts";
-import { abortOf, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
+import { endOf, isUnderWay, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
 import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
 import { obstaclesToFinish, siteFindings, tenantObstacles, tooLong } from "./site-findings.ts";
 import type { SiteHosts, Survey } from "./site-hosts.ts";
 
-const { holdMaxMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
+const { holdMaxMs, holdGraceMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
 /** Time that a hold needs besides the copy: for the agents, and for two writes. */
 const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
@@ -47,7 +48,7 @@ export class MoveCommand {
       throw refused("move from Consul", ["the fabric is being recovered; first run `heddle recover finish`"]);
     let stored = await readMove(sides.store);
     const change = async (to: Partial<MoveRecord>) => (await writeMove(sides.store, stored, to)) ?? stored;
-    if (isHeld(stored.record.stage)) stored = await change(abortOf(stored.record));
+    if (isUnderWay(stored.record)) stored = await change(endOf(stored.record));
     let survey = await hosts.survey();
     const ahead = [...survey.reports.values()].filter((report) => isAhead(report, stored.record));
     const [latest] = ahead.sort((a, b) => b.round - a.round);
@@ -55,11 +56,10 @@ export class MoveCommand {
       const stage = ({ switching: "beside", returning: "switched" } as Partial<Record<Stage, Stage>>)[
         latest.stage
       ];
-      const redirected = [...survey.reports].flatMap(([node, report]) => (report.isRedirected ? node : []));
       stored = await change({
         stage: stage ?? latest.stage,
         round: latest.round + 1,
-        redirected,
+        redirected: [],
         left: undefined,
         // The store may be older than Consul's data.
         importedIndex: undefined,
@@ -86,43 +86,8 @@ export class MoveCommand {
     const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
     if (obstacles.length > 0) throw refused("import from Consul", obstacles);
     const imported = await this.#import(importer, [...ofSite.obstacles, ...copy.losses, ...ofSite.losses][0]);
-    await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs).catch(() => undefined);
+    await this.#confirm(orderWaitMs).catch(() => undefined);
     return this.#outcome(imported, ofSite);
-  }
-
-  /** Keeps the answers of redirected hosts current. */
-  async copyCatalog(): Promise<void> {
-    if (this.#record.stage === "beside") await new Importer(this.#sides).copyCatalog(this.#record);
-  }
-
-  /** @param nodes none means all */
-  async redirect(nodes: readonly string[], isOn: boolean): Promise<Outcome> {
-    const action = isOn ? "redirect Consul's ports" : "end the redirect";
-    this.#assertStage(action, "beside");
-    const { redirected, importedIndex } = this.#record;
-    const chosen =
-      nodes.length > 0 ? nodes.map((node) => node.toLowerCase()) : isOn ? this.#nodes : redirected;
-    const unknown = chosen.filter(
-      (node) => !this.#nodes.includes(node) && (isOn || !redirected.includes(node)),
-    );
-    const why = (node: string) =>
-      this.#survey.silent.get(node) ?? "it is no live node; `heddle node ls` lists them";
-    const obstacles = unknown.map((node) => `node ${node} takes no part: ${why(node)}`);
-    if (isOn && importedIndex === undefined)
-      obstacles.push("nothing is imported; first run `heddle consul import`");
-    // DNS would lack the services of these hosts.
-    else if (isOn) obstacles.push(...(await this.#findings()).obstacles);
-    if (obstacles.length > 0) throw refused(action, obstacles);
-    // Only the first import may write the first record, because it notes the fabric's own entries there.
-    if (this.#record.round === 0) return this.#outcome(emptyCopy());
-    const others = redirected.filter((node) => !chosen.includes(node));
-    await this.#order({ redirected: isOn ? [...others, ...chosen] : others, wasAborted: false }, chosen);
-    const down = chosen.filter((node) => !this.#nodes.includes(node));
-    const notes = down.map(
-      (node) =>
-        `Node ${node} stays redirected, and its clients reach nothing, until you start its agent or purge it.`,
-    );
-    return this.#outcome({ ...emptyCopy(), notes });
   }
 
   async switchToHeddle({ isDryRun, isForced }: Choices): Promise<Outcome> {
@@ -142,7 +107,8 @@ export class MoveCommand {
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
         await this.#import(importer, repeatImport);
-        await this.#order({ redirected: this.#nodes }, this.#nodes);
+        await this.#write({ redirected: this.#nodes });
+        await this.#confirm(orderWaitMs);
       },
       finish: async () => {
         const { copy, keys, sessions } = await importer.copy(true);
@@ -240,8 +206,16 @@ export class MoveCommand {
       });
     // A host that has finished reads no further order.
     if (stage !== "finished") await this.#write(finished);
-    await this.#hosts.confirm(this.#nodes, this.#record.round, orderWaitMs);
+    await this.#confirm(orderWaitMs);
     return this.#outcome(emptyCopy());
+  }
+
+  /** Call it after every command. If it fails, the servers' watch does the same. */
+  async end(): Promise<void> {
+    this.#stored = await readMove(this.#sides.store);
+    if (!isUnderWay(this.#record)) return;
+    await this.#write(endOf(this.#record));
+    await this.#confirm(holdGraceMs);
   }
 
   get #record(): MoveRecord {
@@ -293,7 +267,7 @@ export class MoveCommand {
         const [obstacle] = result.copy.obstacles;
         if (obstacle) throw new FabricError("MOVE_ABORTED", obstacle);
         await this.#write({ ...result.change, wasAborted: false });
-        await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs * 4).catch((error) => {
+        await this.#confirm(holdOverheadMs * 4).catch((error) => {
           result.copy.notes.push(
             `The site has switched, but ${faultOf(error).summary}. Its requests wait or fail until its agent reaches a server.`,
           );
@@ -323,12 +297,12 @@ export class MoveCommand {
     }
   }
 
-  /** Ends the hold, if the store has one. */
+  /** Ends the hold, if the store has one. The redirect stays for the next attempt, because it resets connections. */
   async #abort(): Promise<void> {
     this.#stored = await readMove(this.#sides.store);
     if (!isHeld(this.#record.stage)) return;
-    await this.#write(abortOf(this.#record));
-    await this.#hosts.confirm(this.#nodes, this.#record.round, holdOverheadMs).catch(() => undefined);
+    await this.#write({ ...endOf(this.#record), redirected: this.#nodes });
+    await this.#confirm(holdOverheadMs).catch(() => undefined);
   }
 
   async #write(change: Partial<MoveRecord>): Promise<void> {
@@ -337,13 +311,8 @@ export class MoveCommand {
     this.#stored = stored;
   }
 
-  async #order(change: Partial<MoveRecord>, nodes: readonly string[]): Promise<void> {
-    await this.#write(change);
-    await this.#hosts.confirm(
-      nodes.filter((node) => this.#nodes.includes(node)),
-      this.#record.round,
-      orderWaitMs,
-    );
+  #confirm(waitMs: number): Promise<void> {
+    return this.#hosts.confirm(this.#nodes, this.#record.round, waitMs);
   }
 
   async #timeOf(work: () => Promise<unknown>): Promise<number> {
@@ -368,7 +337,7 @@ export class MoveCommand {
 
   #outcome(copy: Copy, ofSite: Findings = emptyCopy(), heldMs?: number): Outcome {
     const ofHosts = copy.differences.length > 0 ? this.#survey.reports : new Map();
-    return outcomeOf(this.#record, copy, ofSite, ofHosts, heldMs);
+    return outcomeOf(this.#record.stage, copy, ofSite, ofHosts, heldMs);
   }
 }
 

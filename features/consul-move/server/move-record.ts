@@ -3,7 +3,7 @@ import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { putRecord, readKeys, type Store } from "../../../store/index.ts";
-import { type Order, stageShape } from "../messages.ts";
+import { isHeld, type Order, stageShape } from "../messages.ts";
 import { commandKey, moveKey } from "./keys.ts";
 
 const keysMarkShape = z.object({ index: z.number(), neverLocked: z.int() });
@@ -13,7 +13,7 @@ export type KeysMark = z.infer<typeof keysMarkShape>;
 const recordShape = z.object({
   stage: stageShape,
   round: z.int(),
-  /** The nodes that redirect while Consul is the authority. In the other stages all do. */
+  /** The nodes that a running command has redirected in the stage `beside`. In the other stages all nodes are. */
   redirected: z.array(z.string()),
   holdMs: z.number(),
   wasAborted: z.boolean(),
@@ -87,9 +87,15 @@ export async function writeMove(
   return succeeded ? { ...current, record, revision } : undefined;
 }
 
-/** Returns the change that ends a hold on the side where it began. */
-export function abortOf({ stage }: MoveRecord): Partial<MoveRecord> {
-  return { stage: stage === "returning" ? "switched" : "beside", wasAborted: true };
+/** True if the record must not outlast its command. */
+export function isUnderWay({ stage, redirected }: MoveRecord): boolean {
+  return isHeld(stage) || (stage === "beside" && redirected.length > 0);
+}
+
+/** Returns the change that ends a hold on the side where it began, and gives Consul its ports back if it is that side. */
+export function endOf({ stage }: MoveRecord): Partial<MoveRecord> {
+  if (!isHeld(stage)) return { redirected: [] };
+  return { stage: stage === "returning" ? "switched" : "beside", wasAborted: true, redirected: [] };
 }
 
 export function orderOf({ stage, round, redirected, holdMs, wasAborted }: MoveRecord, node: string): Order {

@@ -1,13 +1,12 @@
 /** Combines the results of a command on the server and on the hosts. Pure. */
-import type { Difference, Findings, HostReport, Outcome } from "../messages.ts";
+import type { Difference, Findings, HostReport, Outcome, Stage } from "../messages.ts";
 import type { Copy } from "./copy-entries.ts";
-import type { MoveRecord } from "./move-record.ts";
 
 /** Entries of each kind and action that an outcome names, and findings of each kind. */
 const namedMax = 1000;
 
 export function outcomeOf(
-  { stage, redirected }: MoveRecord,
+  stage: Stage,
   copy: Copy,
   ofSite: Findings,
   reports: ReadonlyMap<string, HostReport>,
@@ -35,7 +34,6 @@ export function outcomeOf(
   const findings = (list: keyof Findings) => [...copy[list], ...ofSite[list]].slice(0, namedMax);
   return {
     stage,
-    redirected,
     differences,
     obstacles: findings("obstacles"),
     losses: findings("losses"),

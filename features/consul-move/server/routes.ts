@@ -61,15 +61,6 @@ export function consulMoveOperations(
       move.import({ isDryRun: dryRun, isForced: force }),
     ),
     command(
-      "redirect",
-      "Leads the clients of Consul's ports on some nodes to their agents.",
-      z.strictObject({
-        nodes: z.array(z.string()).default([]).describe("None means all."),
-        off: flag("End the redirect."),
-      }),
-      (move, { nodes, off }) => move.redirect(nodes, !off),
-    ),
-    command(
       "switch",
       "Makes Heddle the authority on all hosts together.",
       z.strictObject({ ...choices, back: flag("Make Consul the authority again.") }),

@@ -3,7 +3,7 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
-import { type HostReport, hostReportShape, questionKind } from "../messages.ts";
+import { type HostReport, hostReportShape, type Question, questionKind } from "../messages.ts";
 
 type Reply = { readonly json: string } | { readonly reason: string };
 
@@ -21,6 +21,7 @@ export interface Survey {
 }
 
 const askAgainMs = 20;
+const otherRelease = "it runs another release";
 
 export class SiteHosts {
   readonly #options: SiteHostsOptions;
@@ -29,7 +30,7 @@ export class SiteHosts {
     this.#options = options;
   }
 
-  /** Each agent first catches up with its order. */
+  /** Each agent first catches up with its order. @throws MOVE_REFUSED */
   async survey(): Promise<Survey> {
     const { registry } = this.#options;
     // An ephemeral node that is down does not return.
@@ -40,7 +41,12 @@ export class SiteHosts {
       nodes.map(({ name }) => name),
       (name) => (registry.isLive(name) ? "live" : "down"),
     );
-    const { reports, silent } = await this.#ask(live, true);
+    const { reports, silent } = await this.#ask(live, { wants: "survey" });
+    const outdated = [...silent].flatMap(([node, reason]) => (reason === otherRelease ? node : []));
+    if (outdated.length > 0)
+      throw new FabricError("MOVE_REFUSED", `move from Consul: another release runs on ${someOf(outdated)}`, {
+        fix: "upgrade all hosts, and repeat the command; the site stays on its side meanwhile",
+      });
     const why = (node: string) =>
       `its agent is down; start it, or run \`heddle node forget ${shellWord(node)}\` if the host is gone for good`;
     return { reports, silent: new Map([...silent, ...down.map((node) => [node, why(node)] as const)]) };
@@ -53,7 +59,7 @@ export class SiteHosts {
     const pending = new Map(nodes.map((node) => [node, "it does not answer in time"]));
     const askAll = async () => {
       while (pending.size > 0 && clock.monotonicMs() < untilMs) {
-        const { reports, silent } = await this.#ask([...pending.keys()], false);
+        const { reports, silent } = await this.#ask([...pending.keys()], {});
         for (const [node, reason] of silent) pending.set(node, reason);
         for (const [node, report] of reports) {
           const why = report.round === round ? report.pending : "it has not read its order";
@@ -70,17 +76,18 @@ export class SiteHosts {
     throw new FabricError("MOVE_ABORTED", `node ${first[0]} has not confirmed (${first[1]})${others}`);
   }
 
-  async #ask(nodes: readonly string[], isSurvey: boolean): Promise<Survey> {
+  async #ask(nodes: readonly string[], question: Question): Promise<Survey> {
     const reports = new Map<string, HostReport>();
     const silent = new Map<string, string>();
     for (const [node, reply] of await this.#options.ask(
       nodes,
-      JSON.stringify({ kind: questionKind, isSurvey }),
+      JSON.stringify({ kind: questionKind, isSurvey: false, ...question }),
     )) {
       const { data } = hostReportShape.safeParse("json" in reply && parseJson(reply.json));
       if (data) reports.set(node, data);
+      else if ("json" in reply) silent.set(node, otherRelease);
       // An agent without the option knows the question as little as an earlier release does.
-      else if ("json" in reply || reply.reason.includes("earlier release")) silent.set(node, withoutOption);
+      else if (reply.reason.includes("earlier release")) silent.set(node, withoutOption);
       else silent.set(node, reply.reason);
     }
     return { reports, silent };

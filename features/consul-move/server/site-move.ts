@@ -1,4 +1,4 @@
-/** A server's work in a move: it runs the commands, ends a hold whose server is lost, and watches the Consul of its host. */
+/** A server's work in a move: it runs the commands, ends a switch whose server is lost, and watches the Consul of its host. */
 import { type ApiHandler, type ApiRequest, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
@@ -9,18 +9,18 @@ import type { ConsulApi } from "../consul-api.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { isHeld, type Order, type Outcome } from "../messages.ts";
+import type { Order, Outcome } from "../messages.ts";
 import { withCommandLock } from "./command-lock.ts";
 import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
 import { HiddenDelays } from "./hidden-delays.ts";
 import { LeftConsul } from "./left-consul.ts";
 import { MoveCommand } from "./move-command.ts";
-import { abortOf, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
+import { endOf, isUnderWay, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
 import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
 import { fenced } from "./write-fence.ts";
 
-const { watchEveryMs, catalogCopyEveryMs, commandLeaseMs, consulTimeoutMs } = consulMoveLimits;
+const { watchEveryMs, consulTimeoutMs } = consulMoveLimits;
 const heldWatchEveryMs = 250;
 
 export interface SiteMoveOptions {
@@ -43,7 +43,6 @@ export class SiteMove {
   /** Apart from the other runner, because a silent Consul must not delay the end of a hold. */
   readonly #holdWatch: Runner;
   readonly #consulWatch: Runner;
-  #catalogCopiedAtMs = 0;
 
   constructor(options: SiteMoveOptions) {
     const { clock, log } = options;
@@ -78,7 +77,15 @@ export class SiteMove {
 
   /** The command goes on if its client leaves. */
   run(work: (command: MoveCommand) => Promise<Outcome>, needsConsul = true): Promise<Outcome> {
-    return this.#withConsul((consul) => this.#command(consul, 2 * commandLeaseMs, work), needsConsul);
+    const { registry, clock, acl, valueBytesMax, ask } = this.#options;
+    const hosts = new SiteHosts({ clock, registry, ask });
+    const locked = (consul: ConsulApi) =>
+      withCommandLock(this.#options.store, clock, async (store) => {
+        const sides = { consul, store, registry, acl, valueBytesMax, delays: this.#delays };
+        const command = await MoveCommand.begin(sides, hosts, clock);
+        return work(command).finally(() => command.end().catch(() => undefined));
+      });
+    return this.#withConsul(locked, needsConsul);
   }
 
   write(known: string, handle: ApiHandler, request: ApiRequest) {
@@ -88,20 +95,6 @@ export class SiteMove {
   status(): readonly ComponentStatus[] {
     const { stage, left } = parseMove(this.#options.known());
     return problemRows("outdated consul", stage === "switched" ? this.#left.problems(left) : []);
-  }
-
-  #command<T>(consul: ConsulApi, waitMs: number, work: (command: MoveCommand) => Promise<T>): Promise<T> {
-    const { registry, clock, acl, valueBytesMax, ask } = this.#options;
-    return withCommandLock(this.#options.store, clock, waitMs, async (store) => {
-      const hosts = new SiteHosts({ clock, registry, ask });
-      return work(
-        await MoveCommand.begin(
-          { consul, store, registry, acl, valueBytesMax, delays: this.#delays },
-          hosts,
-          clock,
-        ),
-      );
-    });
   }
 
   async #withConsul<T>(work: (consul: ConsulApi) => Promise<T>, isNeeded = true): Promise<T> {
@@ -114,12 +107,12 @@ export class SiteMove {
 
   async #endLostHold(): Promise<void> {
     const { store, known, log } = this.#options;
-    if (!isHeld(parseMove(known()).stage)) return;
+    if (!isUnderWay(parseMove(known()))) return;
     this.#holdWatch.requestIn(heldWatchEveryMs);
     const stored = await readMove(store);
-    if (stored.isBusy || !isHeld(stored.record.stage)) return;
-    if (await writeMove(store, stored, abortOf(stored.record)))
-      log.warn({}, "aborted a switch between Consul and Heddle, because its server is lost");
+    if (stored.isBusy || !isUnderWay(stored.record)) return;
+    if (await writeMove(store, stored, endOf(stored.record)))
+      log.warn({}, "ended a switch between Consul and Heddle, because its server is lost");
   }
 
   async #watchBeside(consul: ConsulApi): Promise<void> {
@@ -134,8 +127,8 @@ export class SiteMove {
   }
 
   async #watchConsul(): Promise<void> {
-    const { store, registry, clock, known } = this.#options;
-    const { stage, redirected, sessionIndex = 0 } = parseMove(known());
+    const { store, registry, known } = this.#options;
+    const { stage, sessionIndex = 0 } = parseMove(known());
     if (stage === "finished") return this.#consulWatch.stop();
     await this.#withConsul(async (consul) => {
       if (stage === "switched")
@@ -148,10 +141,6 @@ export class SiteMove {
       if (record.stage === "switched" && record.left) await this.#left.examine(consul, record.left);
       else if (record.stage === "switched")
         await writeMove(store, stored, { left: markOf(await readAllKeys(consul)) });
-      else if (redirected.length > 0 && clock.monotonicMs() - this.#catalogCopiedAtMs >= catalogCopyEveryMs) {
-        this.#catalogCopiedAtMs = clock.monotonicMs();
-        await this.#command(consul, 0, (command) => command.copyCatalog());
-      }
     });
   }
 }

@@ -1,7 +1,13 @@
 /** `--beside-consul` for `up`, `server` and `agent`: completes their flags with the settings of this host's Consul agent. */
 import type { Command } from "commander";
 import { parseHostPort, printHostPort } from "../daemon/index.ts";
-import { isMoveFinished, isRedirected, loadConsulHost, spareOffset } from "../features/index.ts";
+import {
+  isMoveFinished,
+  isRedirected,
+  loadConsulHost,
+  replacedUnit,
+  spareOffset,
+} from "../features/index.ts";
 import type { ProcessFlags } from "./options.ts";
 
 type Flags = Readonly<Record<string, unknown>>;
@@ -15,7 +21,7 @@ export function consulAddressOf(value: unknown): string | undefined {
 
 /** The clients of a redirected host depend on the move, whatever the configuration says. */
 export function isInMove({ besideConsul, dataDir }: ProcessFlags): boolean {
-  return Boolean(besideConsul) || isRedirected(dataDir);
+  return Boolean(besideConsul) || isRedirected(dataDir) || replacedUnit(dataDir) !== undefined;
 }
 
 /** Returns the function that completes the flags, also at a reload. @throws the errors of `examineConsul` and `followSettings` */

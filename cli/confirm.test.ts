@@ -49,9 +49,9 @@ test("listing() counts the names that it leaves out", () => {
 
 const words = (text: string) => text.trim().split(/,\s+/);
 
-/** They call `confirm`; test/e2e/confirmations.test.ts runs them. */
+/** They call `confirm`; test/e2e/confirmations.test.ts and test/long/consul-tutorial.test.ts run them. */
 const asking =
-  words(`acl token rm, apply, bgp peer update, down, encryption, forget, kv rm, node forget, policy apply, policy rm, route update, set rm,
+  words(`acl token rm, apply, bgp peer update, consul finish, down, encryption, forget, kv rm, node forget, policy apply, policy rm, route update, set rm,
   snapshot restore, tenant rm, tenant token rm, upgrade finish`);
 
 /** They destroy more than their arguments name only with one of these options, whose help names the loss. */
@@ -60,7 +60,6 @@ const withOption: Readonly<Record<string, readonly string[]>> = {
   "ca reset": ["--force"],
   "consul import": ["--force"],
   "consul switch": ["--force"],
-  "consul finish": ["--without-switch"],
   "network rm": ["--force"],
   "node leave": ["--force"],
   "recover quorum": ["--gone"],

@@ -6,7 +6,12 @@
 export type { PublicAddressShape } from "./addresses/server/routes.ts";
 export type { WithdrawnPrefixes } from "./bgp/agent/bgp-component.ts";
 export type { BgpPeerShape } from "./bgp/server/routes.ts";
-export { isFinished as isMoveFinished, isRedirected, spareOffset } from "./consul-move/host/places.ts";
+export {
+  isFinished as isMoveFinished,
+  isRedirected,
+  replacedUnit,
+  spareOffset,
+} from "./consul-move/host/places.ts";
 export type { Outcome as ConsulMoveOutcome } from "./consul-move/messages.ts";
 export { installDocker, installedDockerSocket, uninstallDocker } from "./docker/driver/install.ts";
 export { EngineClient } from "./docker/engine/engine-client.ts";

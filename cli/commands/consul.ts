@@ -2,6 +2,7 @@
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { formatDuration, formatNumber, someOf } from "../../base/text/index.ts";
 import type { ConsulMoveOutcome as Outcome } from "../../features/index.ts";
+import { type ConfirmFlags, confirm, listing } from "../confirm.ts";
 import { connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -10,8 +11,7 @@ import { table } from "../table.ts";
 const timeoutMs = 3600_000;
 const namedMax = 8;
 
-interface MoveOptions extends RemoteOptions {
-  readonly dryRun?: boolean;
+interface MoveOptions extends RemoteOptions, ConfirmFlags {
   readonly force?: boolean;
 }
 
@@ -32,17 +32,22 @@ export async function switchSides(options: MoveOptions & { readonly back?: boole
   const { stage, heldMs } = outcome;
   const waited = heldMs === undefined ? "" : ` Requests waited for at most ${formatDuration(heldMs)}.`;
   const next =
-    "Next, stop and disable Consul on all hosts, and run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.";
+    "Next, run `heddle consul finish`. Until then, `heddle consul switch --back` returns to Consul.";
   const result =
     stage === "beside" ? `Consul is the authority.${waited}` : `Heddle is the authority.${waited}\n${next}`;
   report(options, outcome, stage === "finished" ? "The move is finished." : result);
 }
 
 export async function finish(options: MoveOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
-  const outcome = await run(options, "finish", {
-    withoutSwitch: options.withoutSwitch ?? false,
-    force: options.force ?? false,
-  });
+  const body = { withoutSwitch: options.withoutSwitch ?? false, force: options.force ?? false };
+  const plan = await run(options, "finish", { ...body, dryRun: true });
+  const needsYes = plan.notes.length > 0;
+  const text = listing(
+    `The finish has no way back${needsYes ? ", and makes these changes:" : "."}`,
+    plan.notes,
+  );
+  if (!(await confirm(options, { action: "finish the move", text, facts: plan, needsYes }))) return;
+  const outcome = await run(options, "finish", body);
   print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
 }
 

@@ -1,6 +1,6 @@
 /** `heddle consul`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { asksFirst, define, remote } from "./options.ts";
 
 const commands = () => import("../commands/consul.ts");
 const dryRun = [
@@ -45,11 +45,14 @@ export function defineConsul(program: Command): void {
     .option("--force", "switch although something does not move; implies the --force of import")
     .action(async (options) => (await commands()).switchSides(options));
   remote(
-    define(
-      consul,
-      "finish",
-      "end the move after Consul has stopped on all hosts: Heddle takes its ports, and there is no way back",
-      "heddle consul finish",
+    asksFirst(
+      define(
+        consul,
+        "finish",
+        "end the move: Heddle stops Consul on all hosts and takes its place, and there is no way back",
+        "heddle consul finish --dry-run",
+        "heddle consul finish",
+      ),
     ),
   )
     .option(

@@ -35,7 +35,7 @@ export const declared = {
     /** A client has changed Consul's keys after the switch to Heddle. */
     "consul-written-after-switch": ({ written }: Listed<"written">) => ({
       summary: `a client has ${written.length > 0 ? `written ${someOf(written)}` : "deleted a key"} in Consul since the switch, past the agents of Heddle; that change is not in Heddle`,
-      fix: "let that client use a host that runs Heddle, repeat its change there, and stop Consul",
+      fix: "let that client use a host that runs Heddle, repeat its change there, and finish the move",
     }),
     /** A host runs Consul without Heddle after the switch, so its clients get outdated data. */
     "consul-used-after-switch": ({ hosts }: Listed<"hosts">) => ({

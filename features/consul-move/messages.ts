@@ -72,6 +72,10 @@ export const questionShape = z.object({
 });
 export type Question = Omit<z.infer<typeof questionShape>, "kind" | "isSurvey">;
 
+const unitShape = z.object({ name: z.string(), dependants: sentences, files: sentences });
+/** Consul's systemd unit, the units that would stop with it, and the files by which the finish replaces it. */
+export type ConsulUnit = z.infer<typeof unitShape>;
+
 /** Strict, so that the report of release 0.10.0 does not pass for one. */
 export const hostReportShape = z.strictObject({
   stage: stageShape,
@@ -81,7 +85,7 @@ export const hostReportShape = z.strictObject({
   survey: findingsShape
     .extend({
       isConsulUp: z.boolean(),
-      isConsulEnabled: z.boolean(),
+      unit: unitShape.optional(),
       /** The host's DNS may read every service and node. */
       resolvesAll: z.boolean().optional(),
       differences: z.array(differenceShape),
@@ -95,7 +99,7 @@ export const outcomeShape = findingsShape.extend({
   differences: z.array(
     differenceShape.extend({ counts: z.object({ create: z.int(), change: z.int(), delete: z.int() }) }),
   ),
-  notes: sentences.describe("Consequences that need no consent."),
+  notes: sentences.describe("Consequences that need no consent; for a finish, its changes on the hosts."),
   heldMs: z.number().optional().describe("Time for which a switch held requests; in a dry run, an estimate."),
 });
 /** The result of a command. Its differences name only the first entries. */

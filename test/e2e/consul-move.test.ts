@@ -118,6 +118,7 @@ test("a dry run lists the differences, and changes nothing", async () => {
   const { stdout, status } = await site.tryMove("import --dry-run");
   expect({ stdout, status }).toMatchObject({ status: 0 });
   expect(stdout).toContain("create key: app/color, app/old, jobs/.lock");
+  expect(stdout).toContain("before the finish, stop it and keep it from starting");
   expect(stdout).toContain("create service: c1/probed, c1/web");
   expect(await site.fabric.api(s1).kvKeys()).toEqual([]);
 });
@@ -213,7 +214,7 @@ test("a token for Consul's operator routes keeps these, and needs a new policy f
 });
 
 test("no client reaches the outdated Consul, whatever happens to the redirect", async () => {
-  expect((await site.tryMove("finish")).stderr).toContain("Consul still runs on");
+  expect((await site.tryMove("finish")).stderr).toContain("Consul has no systemd unit");
   // The way back must not count this as a restore.
   expect(await site.http(s1, "PUT /v1/snapshot", { token: "", body: "x" })).toMatchObject({ status: 403 });
   const purge = await c1.runAsync(c1.heddle("down", "--purge", "--yes", "--data-dir", c1.dataDir));

@@ -8,8 +8,10 @@ import {
   addressesOfWeb,
   askConsulPort,
   consul,
+  dependencies,
   rulesAtConsulStart,
   startConsulService,
+  startDependants,
 } from "../manual/consul-service.ts";
 import { type Interlude, Reader } from "../manual/reader.ts";
 
@@ -17,6 +19,7 @@ const path = "tutorials/from-consul.md";
 const table = "table inet heddle_consul";
 const noRow = "the status has no row for the move";
 const testMs = 1_200_000;
+const override = "etc/systemd/system/consul.service.d/override.conf";
 /** A host that has booted needs some time for its etcd and its peers. */
 const settleMs = 120_000;
 
@@ -51,6 +54,16 @@ async function expectClean(
   }
 }
 
+/** Returns the state of Consul's unit and of those that depend on it. It changes if one of them stops or restarts. */
+function unitsOf(machine: PackagedHost): string {
+  return machine.sh(`systemctl show -p Id,ActiveState,InvocationID consul ${dependencies.join(" ")}`);
+}
+
+const runsConsul = (machine: PackagedHost) =>
+  machine.sh("cat /proc/[0-9]*/comm || true").split("\n").includes("consul");
+const unitFiles = (machine: PackagedHost) => machine.sh("find /etc/systemd/system | sort");
+let beforeFinish: { readonly units: readonly string[]; readonly files: string };
+
 /** Returns the output of a command line that must fail. */
 function refusalOf(machine: PackagedHost, line: string): string {
   const { status, stdout } = machine.tryRun(["sh", "-c", `${line} 2>&1`], { timeoutMs: 200_000 });
@@ -61,6 +74,10 @@ function refusalOf(machine: PackagedHost, line: string): string {
 const startsThreeServers: Interlude = async (machine) => {
   await startConsulService(serversOf(machine));
   consul(machine("host1"), "kv put color blue");
+  const byHand = "cp /usr/lib/systemd/system/consul.service /etc/systemd/system";
+  machine("host3").write(override, "[Service]\nRestart=always\nExecStopPost=/bin/false\n");
+  machine("host3").sh(`${byHand}; systemctl daemon-reload`);
+  serversOf(machine).forEach(startDependants);
 };
 
 const leavesConsulItsClients: Interlude = async (machine) => {
@@ -101,26 +118,51 @@ const staysOnHeddle: Interlude = async (machine, reboot) => {
   expect(() => addressesOfWeb(host3)).toThrow();
   host3.sh("rm -r /etc/systemd/system/heddle.service.d; systemctl daemon-reload; systemctl start heddle");
   await expectClean(servers, row, "red");
-  expect(refusalOf(host1, "heddle consul finish")).toContain("Consul still runs");
+  expect(host1.sh("heddle consul switch --back --dry-run")).toMatch(
+    /also stops BindsTo.*PartOf.*Requires.*Requisite/,
+  );
+  expect(refusalOf(host1, "heddle consul finish")).toMatch(/kill Consul.*CLI_NOT_CONFIRMED/s);
+  beforeFinish = { units: servers.map(unitsOf), files: unitFiles(host3) };
+  expect(beforeFinish.units.join()).not.toMatch(/ActiveState=(?!active)/);
 };
 
-const hasConsulsPorts: Interlude = async (machine, reboot) => {
+const hasConsulsPlace: Interlude = async (machine, reboot) => {
   const servers = serversOf(machine);
-  const [host1] = servers;
+  const [host1, host2, host3] = servers;
   await expectClean(servers, /the move is finished/, "red");
-  await reboot(host1);
-  await expectClean([host1], noRow, "red", servers);
-  for (const listener of ["-t sport = 8500", "-t sport = 8600", "-u sport = 8600"])
-    expect(host1.sh(`ss -Hlnp ${listener}`)).toContain('"heddle"');
-  expect(host1.sh("ss -Hltun")).not.toMatch(/:18[56]00\b/);
-  expect(host1.sh("nft list tables")).not.toContain(table);
+  // The scripts of Consul's package do this at an upgrade, and at its removal.
+  host1.sh("systemctl daemon-reload; systemctl try-restart consul || true; systemctl reload consul");
+  host2.sh("systemctl --no-reload disable consul; systemctl stop consul || true; userdel consul");
+  host2.sh("rm /usr/lib/systemd/system/consul.service /etc/consul.d/consul.hcl; systemctl daemon-reload");
+  expect(servers.map(unitsOf)).toEqual(beforeFinish.units);
+  expect(servers.filter(runsConsul)).toEqual([]);
+
+  await Promise.all(servers.map(reboot));
+  await expectClean(servers, noRow, "red");
+  for (const host of servers) {
+    expect(runsConsul(host)).toBe(false);
+    expect(unitsOf(host)).not.toMatch(/ActiveState=(?!active)/);
+    for (const name of dependencies) expect(host.sh(`cat /run/${name}.saw`), name).toContain('"heddle"');
+    for (const listener of ["-t sport = 8600", "-u sport = 8600"])
+      expect(host.sh(`ss -Hlnp ${listener}`)).toContain('"heddle"');
+    expect(host.sh("ss -Hltun")).not.toMatch(/:18[56]00\b/);
+    expect(host.sh("nft list tables")).not.toContain(table);
+  }
+
+  host3.sh("heddle down --purge; systemctl restart consul");
+  expect(unitFiles(host3)).toBe(beforeFinish.files);
+  await waitFor("Consul to listen", () => host3.sh("ss -Hltnp sport = 8500").includes('"consul"'));
+  expect(refusalOf(host3, "heddle up")).toMatch(/given this host back to Consul.*delete .*progress.json/s);
+  host3.sh("rm /var/lib/heddle/consul/progress.json; systemctl start heddle");
+  await waitFor("Heddle to take Consul's place again", () => answering(host3) === "Heddle", settleMs);
+  expect(runsConsul(host3)).toBe(false);
 };
 
 test(
-  "the commands of from-consul.md move three servers, and neither a purge nor a reboot leads back to Consul",
+  "the commands of from-consul.md move three servers with the units that depend on Consul, and neither a purge nor a reboot leads back to Consul",
   () => {
     const before = { "Copy the data": leavesConsulItsClients, Switch: hasImported, Finish: staysOnHeddle };
-    return new Reader().follow([startsThreeServers, { path, before }, hasConsulsPorts]);
+    return new Reader().follow([startsThreeServers, { path, before }, hasConsulsPlace]);
   },
   testMs,
 );

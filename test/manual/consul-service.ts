@@ -19,6 +19,7 @@ const unit = `[Unit]
 Description=Consul
 Wants=network-online.target
 After=network-online.target
+ConditionFileNotEmpty=/etc/consul.d/consul.hcl
 
 [Service]
 User=consul
@@ -67,7 +68,7 @@ acl {
 `;
     copyFileSync(consulProgram(), join(machine.root, "usr/bin/consul"));
     machine.write("etc/consul.d/consul.hcl", settings);
-    machine.write("etc/systemd/system/consul.service", unit);
+    machine.write("usr/lib/systemd/system/consul.service", unit);
     machine.write("root/consul.token", `${managementToken}\n`);
     machine.sh(install);
   }
@@ -84,6 +85,24 @@ acl {
   }
   for (const machine of machines)
     await waitFor("the service in DNS", () => addressesOfWeb(machine).length === machines.length);
+}
+
+/** The ways in which a unit can depend on Consul's. The last two stand in its section `[Install]`. */
+export const dependencies = "Requires Requisite BindsTo PartOf Upholds Wants After WantedBy RequiredBy".split(
+  " ",
+);
+
+/** Starts a unit for each of the `dependencies`, under that name. `/run/NAME.saw` has the listener of port 8500 at its start. */
+export function startDependants(machine: PackagedHost): void {
+  for (const name of dependencies) {
+    const line = `${name}=consul.service`;
+    const [own, install] = name.endsWith("By") ? ["", line] : [line, "WantedBy=multi-user.target"];
+    machine.write(
+      `etc/systemd/system/${name}.service`,
+      `[Unit]\nAfter=consul.service\n${own}\n[Service]\nExecStartPre=/bin/sh -c 'ss -Hltnp sport = 8500 >/run/%N.saw'\nExecStart=/bin/sleep infinity\n[Install]\n${install}\n`,
+    );
+  }
+  machine.sh(`systemctl enable --now ${dependencies.join(" ")}`);
 }
 
 /** Runs Consul's own command with the management token. @throws if it fails */

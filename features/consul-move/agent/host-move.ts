@@ -4,7 +4,6 @@
  * Always holds: the hold is on the disk before the host confirms it, and only an order of a later round ends it. A host that
  * reaches no server therefore stays where it is, and never guesses.
  */
-import { execFile } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
@@ -12,6 +11,7 @@ import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import { type ConsulSettings, readSettings } from "../host/consul-settings.ts";
+import { findUnit, replaceUnit } from "../host/consul-unit.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
@@ -278,13 +278,10 @@ export class HostMove {
   }
 
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
-    const { consul, settings, registrations } = this.#options;
+    const { consul, settings, registrations, resolvesAll } = this.#options;
     const isImport = this.#progress.stage === "beside";
-    const state = {
-      isConsulUp: await consul().isListening(),
-      isConsulEnabled: await isConsulEnabled(),
-      resolvesAll: this.#options.resolvesAll(),
-    };
+    const isConsulUp = await consul().isListening();
+    const state = { isConsulUp, unit: await findUnit(settings, isConsulUp), resolvesAll: resolvesAll() };
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());
@@ -316,11 +313,17 @@ export class HostMove {
 
   /** The mark comes last, because a start that finds it expects no redirect. */
   async #finish(): Promise<void> {
-    const { files, takePorts } = this.#options;
+    const { files, settings, consul, clock, takePorts } = this.#options;
     if (existsSync(files.paths.finished)) return;
+    const unit = await findUnit(settings, await consul().isListening());
+    if (unit) {
+      files.write("unit", unit.name);
+      await replaceUnit(unit.name);
+      for (let tries = 0; tries < 20 && (await consul().isListening()); tries++) await clock.sleep(100);
+    }
     await takePorts().catch((cause: unknown) => {
       throw new FabricError("MOVE_REFUSED", `take Consul's ports: ${faultOf(cause).summary}`, {
-        fix: "stop and disable Consul on this host",
+        fix: "stop the program that has them",
         cause,
       });
     });
@@ -349,14 +352,4 @@ const changedFiles =
 
 function stuck(why: string): FabricError {
   return new FabricError("MOVE_ABORTED", `prepare the switch: ${why}`);
-}
-
-/** An enabled Consul would take its ports again at the next boot. */
-function isConsulEnabled(): Promise<boolean> {
-  if (!existsSync("/run/systemd/system")) return Promise.resolve(false);
-  return new Promise((resolve) =>
-    execFile("systemctl", ["is-enabled", "consul.service"], { timeout: 2000 }, (_, stdout) =>
-      resolve(stdout.trim() === "enabled"),
-    ),
-  );
 }

@@ -32,7 +32,7 @@ export function moveRow(facts: MoveFacts): ComponentStatus {
     returning: ["the site is switching back to Consul, and this host holds requests", ""],
     switched: [
       `${aborted}Heddle is the authority`,
-      "next, stop Consul on all hosts and run `heddle consul finish`, or return with `heddle consul switch --back`",
+      "next, run `heddle consul finish`, or return with `heddle consul switch --back`",
     ],
     finished: ["Heddle is the authority, and the move is finished", ""],
   }[stage];

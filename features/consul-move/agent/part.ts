@@ -10,7 +10,7 @@ import {
 } from "../../../daemon/agent/index.ts";
 import { removeTables } from "../../../overlay/index.ts";
 import { declared } from "../declared.ts";
-import { isFinished, movePaths } from "../host/places.ts";
+import { isFinished, movePaths, replacedUnit } from "../host/places.ts";
 
 export const consulMovePart = agentPart({
   name: "move from Consul",
@@ -37,14 +37,20 @@ export const consulMovePart = agentPart({
     });
   },
   purge({ kernel, dataDir }) {
-    const { access, progress, redirect } = movePaths(dataDir);
+    const { access, progress, redirect, finished } = movePaths(dataDir);
     // After a switch the progress stays too, so that the next start does not take the clients from Consul again.
     const isBeside = existsSync(progress) && readFileSync(progress, "utf8").includes('"stage":"beside"');
+    const unit = replacedUnit(dataDir);
+    // The same holds without the mark of the finish, once the purge has brought Consul's unit back.
+    const ofFinish = unit ? [finished] : [];
     return {
-      // At once, because the clients reach nothing until then.
-      undo: (isDryRun) => removeTables(kernel, [declared.tables.redirect], isDryRun),
+      undo: async (isDryRun) => [
+        // At once, because the clients reach nothing until then.
+        ...(await removeTables(kernel, [declared.tables.redirect], isDryRun)),
+        ...(unit ? await (await import("../host/consul-unit.ts")).restoreUnit(unit, isDryRun) : []),
+      ],
       // The settings stay, because the configuration may still name them.
-      files: isFinished(dataDir) ? [] : [redirect, access, ...(isBeside ? [progress] : [])],
+      files: isFinished(dataDir) ? ofFinish : [redirect, access, ...(isBeside ? [progress] : [])],
     };
   },
 });

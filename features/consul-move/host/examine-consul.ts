@@ -12,7 +12,7 @@ import { readDnsToken } from "./dns-token.ts";
 import type { HostFacts } from "./follow-settings.ts";
 import { type ConsulAccess, LocalConsul } from "./local-consul.ts";
 import { MoveFiles } from "./move-files.ts";
-import { isRedirected } from "./places.ts";
+import { isRedirected, orUndefined } from "./places.ts";
 
 /** The folders of Consul's packages, of the usual roles of Ansible and Puppet, and of its image. */
 const configDirs = [
@@ -85,16 +85,10 @@ export async function examineConsul(dataDir: string, address: string | undefined
   }
 }
 
-/** Only a forced purge leaves a later stage without the token. Consul has had the clients since. @throws MOVE_REFUSED */
+/** Only a purge leaves a later stage without the token. Consul has had the clients since. @throws MOVE_REFUSED */
 function assertNotAbandoned(files: MoveFiles): void {
   const { stage } = files.progress();
-  if (
-    stage === "beside" ||
-    stage === "finished" ||
-    existsSync(files.paths.access) ||
-    existsSync(files.paths.redirect)
-  )
-    return;
+  if (stage === "beside" || existsSync(files.paths.access) || existsSync(files.paths.redirect)) return;
   throw new FabricError(
     "MOVE_REFUSED",
     "start beside Consul: a purge has given this host back to Consul after the switch",
@@ -161,12 +155,4 @@ function keyBeside(certFile: string): string | undefined {
   return readdirSync(folder)
     .map((name) => join(folder, name))
     .find((path) => orUndefined(() => isKey(path)));
-}
-
-function orUndefined<T>(attempt: () => T): T | undefined {
-  try {
-    return attempt();
-  } catch {
-    return undefined;
-  }
 }

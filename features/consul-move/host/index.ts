@@ -13,7 +13,7 @@ export function assertMayEndRedirect(dataDir: string): void {
       "MOVE_REFUSED",
       "remove the redirect of Consul's ports: the site has switched to Heddle, so clients would reach an outdated Consul",
       {
-        fix: "first run `heddle consul switch --back`, or stop Consul and run `heddle consul finish`; on a host that has left the fabric, disable Consul and run `heddle down --purge --force`",
+        fix: "first run `heddle consul switch --back` or `heddle consul finish`; on a host that has left the fabric, disable Consul and run `heddle down --purge --force`",
       },
     );
 }

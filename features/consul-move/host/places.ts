@@ -1,5 +1,5 @@
 /** The places of a move on one host: its files and the spare ports. Every process loads this file. */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** While Consul has its ports, each listener of Heddle has a port that is higher by this number. */
@@ -21,12 +21,26 @@ export function movePaths(dataDir: string) {
     defaultToken: join(folder, "default.token"),
     /** Exists if the Consul agent has a token for DNS alone. */
     dnsToken: join(folder, "dns.token"),
+    /** The name of Consul's systemd unit, once the finish replaces it. */
+    unit: join(folder, "unit"),
     finished: join(folder, "finished"),
   };
 }
 
 export function isFinished(dataDir: string): boolean {
   return existsSync(movePaths(dataDir).finished);
+}
+
+export function replacedUnit(dataDir: string): string | undefined {
+  return orUndefined(() => readFileSync(movePaths(dataDir).unit, "utf8").trim());
+}
+
+export function orUndefined<T>(attempt: () => T): T | undefined {
+  try {
+    return attempt();
+  } catch {
+    return undefined;
+  }
 }
 
 export function isRedirected(dataDir: string): boolean {

@@ -18,7 +18,7 @@ import { Importer, type Sides } from "./importer.ts";
 import { endOf, isUnderWay, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
 import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
-import { obstaclesToFinish, siteFindings, tenantObstacles, tooLong } from "./site-findings.ts";
+import { planFinish, siteFindings, tenantObstacles, tooLong } from "./site-findings.ts";
 import type { SiteHosts, Survey } from "./site-hosts.ts";
 
 const { holdMaxMs, holdGraceMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
@@ -177,9 +177,9 @@ export class MoveCommand {
     return outcome;
   }
 
-  async finish(isWithoutSwitch: boolean, isForced: boolean): Promise<Outcome> {
+  async finish(isWithoutSwitch: boolean, { isDryRun, isForced }: Choices): Promise<Outcome> {
     const { stage, importedIndex, incomplete } = this.#record;
-    const obstacles = obstaclesToFinish(this.#survey);
+    const { obstacles, changes } = planFinish(this.#survey);
     if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
       obstacles.unshift(
         "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
@@ -189,6 +189,8 @@ export class MoveCommand {
         `the last import does not have all of Consul (${incomplete}); start Consul for that, or add --force`,
       );
     if (obstacles.length > 0) throw refused("finish the move", obstacles);
+    const outcome = () => this.#outcome({ ...emptyCopy(), notes: changes });
+    if (isDryRun) return outcome();
     const finished = {
       stage: "finished",
       wasAborted: false,
@@ -207,7 +209,7 @@ export class MoveCommand {
     // A host that has finished reads no further order.
     if (stage !== "finished") await this.#write(finished);
     await this.#confirm(orderWaitMs);
-    return this.#outcome(emptyCopy());
+    return outcome();
   }
 
   /** Call it after every command. If it fails, the servers' watch does the same. */
@@ -336,8 +338,15 @@ export class MoveCommand {
   }
 
   #outcome(copy: Copy, ofSite: Findings = emptyCopy(), heldMs?: number): Outcome {
-    const ofHosts = copy.differences.length > 0 ? this.#survey.reports : new Map();
-    return outcomeOf(this.#record.stage, copy, ofSite, ofHosts, heldMs);
+    const isCopy = copy.differences.length > 0;
+    const notes = [...copy.notes, ...(isCopy ? planFinish(this.#survey).notes : [])];
+    return outcomeOf(
+      this.#record.stage,
+      { ...copy, notes },
+      ofSite,
+      isCopy ? this.#survey.reports : new Map(),
+      heldMs,
+    );
   }
 }
 

@@ -69,12 +69,14 @@ export function consulMoveOperations(
     ),
     command(
       "finish",
-      "Ends the move, after Consul has stopped.",
+      "Ends the move: Heddle takes Consul's place on every host.",
       z.strictObject({
+        dryRun: choices.dryRun,
         withoutSwitch: flag("Take the last import as Consul's final state."),
         force: flag("Accept an import that lacks something."),
       }),
-      (move, { withoutSwitch, force }) => move.finish(withoutSwitch, force),
+      (move, { withoutSwitch, dryRun, force }) =>
+        move.finish(withoutSwitch, { isDryRun: dryRun, isForced: force }),
     ),
   ];
 }

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { declaredSetsIn, declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
-import type { Findings, Stage } from "../messages.ts";
+import type { Findings, HostReport, Stage } from "../messages.ts";
 import { memberStatus, readMembers } from "./consul-members.ts";
 import type { Sides } from "./importer.ts";
 import { type Survey, withoutOption } from "./site-hosts.ts";
@@ -24,7 +24,7 @@ export async function siteFindings(
     ...others.flatMap(([node, why]) =>
       why === withoutOption ? [] : `node ${node} could return on the wrong side: ${why}`,
     ),
-    ...ofHosts(survey, "obstacles"),
+    ...ofHosts(survey, (host) => host.obstacles),
     ...tenantObstacles(registry),
   ];
   if (stage === "beside") obstacles.push(...(await setsWithConsulsData(store)));
@@ -38,7 +38,7 @@ export async function siteFindings(
   if (stage !== "beside" && (await read(consul, "/v1/event/list", z.array(z.unknown()).nullable()))?.length)
     ofWayBack.push("watches of events would get Consul's earlier events again; stop their handlers first");
   const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
-  return { obstacles, losses: [...ofSite, ...ofHosts(survey, "losses")] };
+  return { obstacles, losses: [...ofSite, ...ofHosts(survey, (host) => host.losses)] };
 }
 
 /** Tenants also prevent an import, because a tenant would own the entries of Consul that have its prefix. */
@@ -57,19 +57,34 @@ export function tooLong(estimateMs: number, holdMs: number): string[] {
   ];
 }
 
-/** Returns the reasons why some host cannot take Consul's ports. */
-export function obstaclesToFinish({ reports, silent }: Survey): string[] {
-  const running = [...reports].flatMap(([node, { survey, stage }]) => {
-    if (stage === "finished") return [];
-    if (survey?.isConsulUp) return `Consul still runs on ${node}; stop and disable it there`;
-    return survey?.isConsulEnabled
-      ? `Consul starts at boot on ${node}; run \`systemctl disable consul\` there`
-      : [];
-  });
-  return [
-    ...running,
-    ...[...silent].flatMap(([node, why]) => (why === withoutOption ? [] : `node ${node}: ${why}`)),
-  ];
+/** Returns the changes of the finish on the hosts, the reasons against it, and what the operator must know before it. */
+export function planFinish(survey: Survey) {
+  const byHand = ofHosts(survey, ({ unit, isConsulUp }) =>
+    isConsulUp && !unit
+      ? [
+          "Consul has no systemd unit of its own; before the finish, stop it and keep it from starting, as by `docker rm -f`",
+        ]
+      : [],
+  );
+  const silent = [...survey.silent].flatMap(([node, why]) =>
+    why === withoutOption ? [] : `node ${node}: ${why}`,
+  );
+  const warnings = ofHosts(survey, ({ unit }) =>
+    unit?.dependants.length
+      ? [
+          `leave Consul to the finish, because stopping ${unit.name} also stops ${someOf(unit.dependants, 10)}`,
+        ]
+      : [],
+  );
+  const changes = ofHosts(survey, ({ unit }) =>
+    unit
+      ? [
+          `kill Consul, and keep ${unit.name} active as a stand-in that starts after Heddle`,
+          ...unit.files.map((path) => `write ${path}`),
+        ]
+      : [],
+  );
+  return { changes, obstacles: [...byHand, ...silent], notes: [...byHand, ...warnings] };
 }
 
 /** The servers restore the members of a set, which would replace the values that came from Consul. */
@@ -84,9 +99,12 @@ async function setsWithConsulsData(store: Sides["store"]): Promise<string[]> {
 }
 
 /** Names a finding once, with all hosts that have it. */
-function ofHosts({ reports }: Survey, list: keyof Findings): string[] {
+function ofHosts(
+  { reports }: Survey,
+  textsOf: (host: NonNullable<HostReport["survey"]>) => readonly string[],
+): string[] {
   const pairs = [...reports].flatMap(([node, { survey }]) =>
-    (survey?.[list] ?? []).map((text) => ({ node, text })),
+    (survey ? textsOf(survey) : []).map((text) => ({ node, text })),
   );
   return [...Map.groupBy(pairs, ({ text }) => text)].map(
     ([text, found]) => `on ${someOf(found.map(({ node }) => node))}: ${text}`,

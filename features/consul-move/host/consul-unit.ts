@@ -1,0 +1,145 @@
+/**
+ * Gives Heddle the place of Consul's systemd unit. A stop, a mask or an alias would also stop the units that depend on it, so the
+ * unit stays active for good: a drop-in makes it a stand-in that runs nothing and starts after Heddle, and then only Consul's
+ * process is killed. See systemd.service(5) for `RemainAfterExit`, and for the prefix `-`, which makes any exit a success.
+ */
+import { execFile } from "node:child_process";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmdirSync,
+  rmSync,
+} from "node:fs";
+import { dirname } from "node:path";
+import { promisify } from "node:util";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
+import { argumentsOf } from "../../../base/process/index.ts";
+import { parseHostPort } from "../../../daemon/index.ts";
+import type { ConsulUnit } from "../messages.ts";
+import type { ConsulSettings } from "./consul-settings.ts";
+import { orUndefined } from "./places.ts";
+
+const folder = "/etc/systemd/system";
+const mark = "# Heddle has taken Consul's place. `heddle down --purge` removes this file.\n";
+
+/** Consul's package restarts the unit at an upgrade and stops it at its removal, which would reach the units that depend on it. */
+const standIn = `[Unit]
+Description=Stand-in for Consul, whose clients Heddle serves
+After=heddle.service heddle-agent.service
+RefuseManualStop=yes
+ConditionPathExists=
+AssertPathExists=
+
+[Service]
+Type=simple
+RemainAfterExit=yes
+Restart=no
+WatchdogSec=0
+${"User Group WorkingDirectory EnvironmentFile PIDFile ExecCondition ExecStartPre ExecStart ExecStartPost ExecReload ExecStop ExecStopPost ".replaceAll(" ", "=\n")}ExecStart=-/bin/true
+ExecReload=+/usr/bin/heddle reload
+`;
+
+/** The last two keep the stand-in after the removal of Consul's package, which disables and deletes the unit. */
+function pathsOf(unit: string) {
+  return {
+    dropIn: `${folder}/${unit}.d/zz-heddle.conf`,
+    wanted: `${folder}/multi-user.target.d/heddle-consul.conf`,
+    copy: `${folder}/${unit}`,
+  };
+}
+
+/** Returns the Consul agent that itself listens on its HTTP port in this network namespace. Source: proc(5). */
+export function consulProcess({ listeners }: ConsulSettings): number | undefined {
+  const { port } = parseHostPort("an address of Consul", listeners.http[0] ?? listeners.https[0] ?? ":0");
+  const listening = new RegExp(
+    `: \\w+:${port.toString(16).padStart(4, "0")} \\S+ 0A(?: +\\S+){5} +(\\d+)`,
+    "gi",
+  );
+  const tables = ["tcp", "tcp6"].map((name) => orUndefined(() => readFileSync(`/proc/net/${name}`, "utf8")));
+  const sockets = [...tables.join("").matchAll(listening)].map(([, inode]) => `socket:[${inode}]`);
+  const listens = (pid: number) =>
+    orUndefined(() => readdirSync(`/proc/${pid}/fd`))?.some((fd) =>
+      sockets.includes(orUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`)) ?? ""),
+    );
+  const [pid, another] = readdirSync("/proc")
+    .map(Number)
+    .filter((each) => each > 0 && argumentsOf(each)[1] === "agent" && listens(each));
+  return another ? undefined : pid;
+}
+
+/** Returns the unit that runs Consul, or that would start a stopped one, if Heddle can replace it. @throws MOVE_REFUSED */
+export async function findUnit(
+  settings: ConsulSettings,
+  isConsulUp: boolean,
+): Promise<ConsulUnit | undefined> {
+  const isWritable = orUndefined(() => accessSync(folder, constants.W_OK) ?? true);
+  if (!isWritable || !existsSync("/run/systemd/system")) return undefined;
+  const pid = consulProcess(settings);
+  const groups = orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, "utf8")) ?? "";
+  const found = isConsulUp ? /\/([^/\n]+\.service)(?:\/|$)/m.exec(groups)?.[1] : "consul.service";
+  if (!found) return undefined;
+  const stopping = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"];
+  const [name = "", state, mainPid, ...stopped] = await show(found, [
+    "Id",
+    "LoadState",
+    "MainPID",
+    ...stopping,
+  ]);
+  // Consul may also be one of many processes in the unit of a supervisor.
+  if (state !== "loaded" || !(Number(mainPid) === pid || found.includes("consul"))) return undefined;
+  const { copy, ...own } = pathsOf(name);
+  const dependants = [...new Set(stopped.join(" ").split(" "))].filter(Boolean).sort();
+  return { name, dependants, files: [...Object.values(own), ...(existsSync(copy) ? [] : [copy])] };
+}
+
+/** It can be repeated after a failure at any step. @throws MOVE_REFUSED, FILES_WRITE_FAILED */
+export async function replaceUnit(unit: string): Promise<void> {
+  const { dropIn, wanted, copy } = pathsOf(unit);
+  const write = (path: string, text: string) => {
+    makeDirectory(dirname(path), 0o755);
+    writeWhole(path, mark + text, 0o644);
+  };
+  write(dropIn, standIn);
+  write(wanted, `[Unit]\nWants=${unit}\n`);
+  const [original] = await show(unit, ["FragmentPath"]);
+  if (!existsSync(copy)) write(copy, original ? readFileSync(original, "utf8") : "");
+  await systemctl("daemon-reload");
+  const [remains, start] = await show(unit, ["RemainAfterExit", "ExecStart"]);
+  if (remains !== "yes" || !start?.includes("path=/bin/true "))
+    throw new FabricError("MOVE_REFUSED", `replace ${unit}: another file overrides ${dropIn}`, {
+      fix: "remove that file; `systemctl cat` shows it",
+    });
+  // Any other signal could make Consul tell systemd that it stops. This fails if no process is left.
+  await systemctl("kill", "--signal=KILL", "--", unit).catch(() => undefined);
+  await systemctl("start", "--no-block", "--", unit);
+}
+
+/** Returns the steps. The unit runs Consul again from its next start on. @throws MOVE_REFUSED */
+export async function restoreUnit(unit: string, isDryRun: boolean): Promise<string[]> {
+  const isOwn = (path: string) => orUndefined(() => readFileSync(path, "utf8").startsWith(mark));
+  const own = Object.values(pathsOf(unit)).filter(isOwn);
+  for (const path of isDryRun ? [] : own) {
+    rmSync(path);
+    if (dirname(path) !== folder) orUndefined(() => rmdirSync(dirname(path)));
+  }
+  if (own.length > 0 && !isDryRun && existsSync("/run/systemd/system")) await systemctl("daemon-reload");
+  return own.map((path) => `rm ${path}`);
+}
+
+async function show(unit: string, properties: readonly string[]): Promise<(string | undefined)[]> {
+  const shown = await systemctl("show", `--property=${properties.join()}`, "--", unit);
+  return properties.map((name) => new RegExp(`^${name}=(.*)$`, "m").exec(shown)?.[1]);
+}
+
+async function systemctl(...words: readonly string[]): Promise<string> {
+  try {
+    return (await promisify(execFile)("systemctl", words, { timeout: 60_000 })).stdout;
+  } catch (cause) {
+    throw new FabricError("MOVE_REFUSED", `run systemctl ${words[0]}: ${messageOf(cause).trim()}`, { cause });
+  }
+}

@@ -58,8 +58,8 @@ const asking =
 const withOption: Readonly<Record<string, readonly string[]>> = {
   join: ["--force"],
   "ca reset": ["--force"],
-  "consul import": ["--force"],
-  "consul switch": ["--force"],
+  "consul import": ["--accept"],
+  "consul switch": ["--accept"],
   "network rm": ["--force"],
   "node leave": ["--force"],
   "recover quorum": ["--gone"],

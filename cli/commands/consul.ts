@@ -10,25 +10,23 @@ import { table } from "../table.ts";
 
 const timeoutMs = 3600_000;
 const namedMax = 8;
+const lineOf = ({ name, text }: Outcome["losses"][number]) => `${name}: ${text}`;
 
 interface MoveOptions extends RemoteOptions, ConfirmFlags {
-  readonly force?: boolean;
+  readonly accept?: readonly string[];
 }
 
 export async function importFromConsul(options: MoveOptions): Promise<void> {
-  const { dryRun = false, force = false } = options;
-  const outcome = await run(options, "import", { dryRun, force });
-  const next = outcome.losses.length > 0 ? "`heddle consul switch --force`" : "`heddle consul switch`";
+  const outcome = await run(options, "import", {});
   report(
     options,
     outcome,
-    `Consul is still the authority, and the agents keep copying their registrations. Next, ${outcome.obstacles.length > 0 ? "remove the obstacles, and " : ""}run ${next}.`,
+    `Consul is still the authority, and the agents keep copying their registrations. Next, ${outcome.obstacles.length > 0 ? "remove the obstacles, and " : ""}run \`heddle consul switch --dry-run\`.`,
   );
 }
 
 export async function switchSides(options: MoveOptions & { readonly back?: boolean }): Promise<void> {
-  const { dryRun = false, force = false, back = false } = options;
-  const outcome = await run(options, "switch", { dryRun, force, back });
+  const outcome = await run(options, "switch", { back: options.back });
   const { stage, heldMs } = outcome;
   const waited = heldMs === undefined ? "" : ` Requests waited for at most ${formatDuration(heldMs)}.`;
   const next =
@@ -39,19 +37,21 @@ export async function switchSides(options: MoveOptions & { readonly back?: boole
 }
 
 export async function finish(options: MoveOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
-  const body = { withoutSwitch: options.withoutSwitch ?? false, force: options.force ?? false };
+  const body = { withoutSwitch: options.withoutSwitch };
   const plan = await run(options, "finish", { ...body, dryRun: true });
+  const changes = [...plan.notes, ...plan.losses.map(lineOf)];
   const needsYes = plan.notes.length > 0;
   const text = listing(
-    `The finish has no way back${needsYes ? ", and makes these changes:" : "."}`,
-    plan.notes,
+    `The finish has no way back${changes.length > 0 ? ", and makes these changes:" : "."}`,
+    changes,
   );
   if (!(await confirm(options, { action: "finish the move", text, facts: plan, needsYes }))) return;
   const outcome = await run(options, "finish", body);
   print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
 }
 
-async function run(options: RemoteOptions, name: string, body: object): Promise<Outcome> {
+async function run(options: MoveOptions, name: string, further: object): Promise<Outcome> {
+  const body = { dryRun: options.dryRun, accept: options.accept, ...further };
   // The socket needs no token, and that of Consul's variables may not be imported yet.
   if (options.http === undefined)
     for (const variable of ["CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"]) delete process.env[variable];
@@ -88,7 +88,7 @@ function report(options: MoveOptions, outcome: Outcome, conclusion: string): voi
       rows.length > 0 && table(["KIND", "CREATE", "CHANGE", "DELETE", "SAME"], rows),
       options.dryRun && names.join("\n"),
       notes.join("\n"),
-      listed("This does not move:", losses),
+      listed("The switch needs --accept with the name of each of these losses:", losses.map(lineOf)),
       listed("This prevents the switch:", obstacles),
       options.dryRun && rows.length > 0
         ? `${estimate}This was a dry run, which changed nothing.`

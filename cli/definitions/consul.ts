@@ -5,8 +5,9 @@ import { asksFirst, define, remote } from "./options.ts";
 const commands = () => import("../commands/consul.ts");
 const dryRun = [
   "--dry-run",
-  "list the differences, the obstacles and all that does not move, and change nothing",
+  "list the differences, the obstacles and the losses, and change nothing",
 ] as const;
+const accept = ["--accept <names...>", "accept the losses that the dry run lists under these names"] as const;
 
 export function defineConsul(program: Command): void {
   const consul = define(
@@ -26,10 +27,7 @@ export function defineConsul(program: Command): void {
     ),
   )
     .option(...dryRun)
-    .option(
-      "--force",
-      "also replace keys that this fabric had before, and delete after an empty or older answer",
-    )
+    .option(...accept)
     .action(async (options) => (await commands()).importFromConsul(options));
   remote(
     define(
@@ -42,7 +40,7 @@ export function defineConsul(program: Command): void {
   )
     .option("--back", "make Consul the authority again, with all that was written meanwhile")
     .option(...dryRun)
-    .option("--force", "switch although something does not move; implies the --force of import")
+    .option(...accept)
     .action(async (options) => (await commands()).switchSides(options));
   remote(
     asksFirst(
@@ -59,6 +57,6 @@ export function defineConsul(program: Command): void {
       "--without-switch",
       "take the last import as Consul's final state; later writes and all locks are lost",
     )
-    .option("--force", "with --without-switch: accept an import that is outdated or lacks something")
+    .option(...accept)
     .action(async (options) => (await commands()).finish(options));
 }

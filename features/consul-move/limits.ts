@@ -34,6 +34,10 @@ export const consulMoveLimits = {
   lockDelayProbesMax: 640,
   /** Interval at which servers look after the Consul that was left. */
   watchEveryMs: 3000,
+  /** Maximum number of services whose names a host resolves on both sides before a switch. */
+  comparedNamesMax: 32,
+  /** Timeout of each question of that comparison. */
+  probeTimeoutMs: 2000,
   /** Maximum number of findings of one kind that a host reports. */
   findingsMax: 50,
 } as const;

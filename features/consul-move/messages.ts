@@ -21,6 +21,9 @@ export const orderPath = "/v1/heddle/consul/order";
 /** Marks a response by which a server refuses a write, because Heddle is not the authority. Nothing was written. */
 export const refusedHeader = "X-Heddle-Consul-Move";
 
+/** The header `Via` of a response that an agent has passed on from Consul. */
+export const via = "1.1 heddle";
+
 export const orderShape = z.object({
   stage: stageShape,
   round: z.int().describe("Grows with each change. It is 0 before the first import."),
@@ -41,9 +44,18 @@ export function isAhead(
 
 const sentences = z.array(z.string());
 
+const lossShape = z.object({ name: z.string().describe("The name for `accept`."), text: z.string() });
+export type Loss = z.infer<typeof lossShape>;
+
+export function loss(name: string, text: string): Loss {
+  return { name: name.replaceAll(" ", "-"), text };
+}
+
 export const findingsShape = z.object({
   obstacles: sentences.describe("Each prevents the switch, and names its fix."),
-  losses: sentences.describe("Things that do not move. The switch needs `force` while there is one."),
+  losses: z
+    .array(lossShape)
+    .describe("Things that do not move. The switch needs all their names in `accept`."),
 });
 export type Findings = z.infer<typeof findingsShape>;
 
@@ -62,13 +74,16 @@ export function noDifference(kind: string): Difference {
 }
 
 export const questionKind = "consul-move";
+export const plainKey = /^[\w-]+(?:[./][\w-]+)*$/;
 
 /** A question carries no order, because any node may ask. It only makes the agent read its order at once. */
 export const questionShape = z.object({
   kind: z.literal(questionKind),
   /** Release 0.10.0 requires this field, and only its servers set it. */
   isSurvey: z.boolean(),
-  wants: z.enum(["survey"]).optional(),
+  wants: z.enum(["survey", "comparison"]).optional(),
+  /** A key of Heddle's copy for the comparison, with its index in Consul. */
+  key: z.object({ name: z.string().regex(plainKey), index: z.number() }).optional(),
 });
 export type Question = Omit<z.infer<typeof questionShape>, "kind" | "isSurvey">;
 
@@ -82,10 +97,13 @@ export const hostReportShape = z.strictObject({
   round: z.int(),
   /** Absent once the host has carried out the order of that round. */
   pending: z.string().optional(),
+  comparison: findingsShape.optional(),
   survey: findingsShape
     .extend({
       isConsulUp: z.boolean(),
       unit: unitShape.optional(),
+      /** The ports of Consul's API. */
+      ports: z.array(z.object({ protocol: z.enum(["http:", "https:"]), port: z.int() })),
       /** The host's DNS may read every service and node. */
       resolvesAll: z.boolean().optional(),
       differences: z.array(differenceShape),

@@ -143,15 +143,15 @@ test("a change in Heddle before the switch cannot take effect with it", async ()
   await expect.poll(checks, patiently).not.toContain("_service_maintenance:web");
 
   await heddle(c1, "service", "register", "--name", "unseen");
-  expect((await site.tryMove("switch")).stderr).toContain(
-    "service unseen is not in Consul, and would appear",
+  expect((await site.tryMove("switch --accept service-mesh")).stderr).toMatch(
+    /service unseen is not in Consul, and would appear.*--accept further-services/,
   );
   await heddle(c1, "service", "deregister", "unseen");
 
   const declare = (members: object) =>
     site.fabric.api(s1).json("POST", "/v1/heddle/apply", { declaration: { set: "shop", ...members } });
   await declare({ keys: { "shop/color": "blue" } });
-  expect((await site.tryMove("switch --force")).stderr).toContain("set shop declares keys");
+  expect((await site.tryMove("switch")).stderr).toContain("set shop declares keys");
   await declare({});
 });
 
@@ -168,6 +168,26 @@ test("an aborted switch leaves no host redirected, and Consul answers all names 
   await site.ask(s1, "DELETE /v1/kv/stray");
   expect(site.hosts.filter((host) => site.isRedirected(host))).toEqual([]);
   expect(holder.running).toBe(true);
+});
+
+test("a way to Consul that the redirect misses stops the switch", async () => {
+  expect(await site.move("import")).toMatchObject({ obstacles: [] });
+  const { obstacles, losses, notes } = await site.move("switch --dry-run");
+  expect({ obstacles, losses, notes }).toEqual({
+    obstacles: [],
+    losses: [],
+    notes: [expect.stringContaining("systemd")],
+  });
+  const program = `net.createServer((s) => stream.pipeline(s, net.connect({ port: 8500, host: "127.0.0.1", localAddress: "127.85.0.1" }), s, () => {})).listen(8400)`;
+  const proxy = c1.start([process.execPath, "-e", program]);
+  const rule = "type nat hook prerouting priority -100; tcp dport 8500 redirect to :8400;";
+  c1.run(["nft", `add table ip past { chain in { ${rule} }; }`]);
+  await waitFor("the proxy", () =>
+    site.ask(s1, "GET /v1/status/peers", undefined, { origin: `http://${c1.address}:8500` }),
+  );
+  expect((await site.tryMove("switch")).stderr).toContain("on c1: other machines reach Consul at port 8500");
+  c1.run(["nft", "delete table ip past"]);
+  await proxy.killHard();
 });
 
 test("the switch keeps keys, tokens, names, sessions and locks", async () => {

@@ -110,7 +110,7 @@ export class ConsulSite {
         performance: { raft_multiplier: 2 },
       }),
       ...(this.#spec.acl !== "off" && {
-        acl: { enabled: true, default_policy: "deny", down_policy: "deny", token_ttl: "1s", tokens },
+        acl: { enabled: true, default_policy: "deny", token_ttl: "1s", tokens },
       }),
       ...this.#spec.consul?.(host),
     };

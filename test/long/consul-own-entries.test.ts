@@ -30,7 +30,7 @@ test("a refused switch before the first import leaves the fabric's own keys and 
   ).toBeUndefined();
   expect(await refusalOf("consul switch")).toBeDefined();
   expect(await refusalOf("consul import")).toContain("would replace or delete 1 key of this fabric");
-  await site.move("import --force");
+  await site.move("import --accept own-keys");
   expect(JSON.stringify(JSON.parse((await heddle("acl token ls --json")).stdout))).toContain('"own"');
 });
 

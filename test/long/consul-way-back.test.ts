@@ -1,5 +1,5 @@
 /** The way back to Consul, and the end of a move, harm nothing that Heddle did not bring. Each test has a site of its own. */
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
@@ -23,6 +23,34 @@ async function switched(spec: Partial<Parameters<typeof ConsulSite.open>[0]>, pr
   return site.host("s1");
 }
 
+test("each setting that ends needs its name, and a difference between the answers stops the switch", async () => {
+  const consul = () => ({ advertise_addr_wan: "192.0.2.1", dns_config: { only_passing: true } });
+  site = await ConsulSite.open({ hosts: ["s1"], consul });
+  const s1 = site.host("s1");
+  const Check = { TTL: "1h", Status: "warning" };
+  await site.ask(s1, "PUT /v1/agent/service/register", { Name: "web", Check });
+  writeFileSync(join(site.configDir(s1), "more.hcl"), 'acl { tokens { agent_master = "secret" } }');
+  const tokenFile = join(s1.dataDir, "../dns.token");
+  writeFileSync(tokenFile, "anonymous\n");
+  await site.startHeddle(() => ["--acl-dns-token-file", tokenFile]);
+  const names = (await site.move("import")).losses.map(({ name }) => name);
+  expect(names).toEqual(["AdvertiseAddrWAN", "DNSOnlyPassing", "recovery-token"]);
+  expect((await site.tryMove("switch --accept DNSOnlyPassing")).stderr).toContain(
+    "--accept AdvertiseAddrWAN recovery-token",
+  );
+
+  const line = `switch --accept ${names.join(" ")}`;
+  const withoutNames = "only Consul has an answer for s1.node.consul";
+  expect((await site.tryMove("switch --dry-run")).stdout).toContain(withoutNames);
+  expect((await site.tryMove(`${line} s1.node.consul`)).stderr).toContain(withoutNames);
+  await site.heddle(s1).stop();
+  await site.restartHeddle(s1);
+  await site.whole();
+  expect((await site.tryMove(line)).stderr).toContain("only Heddle has an answer for web.service.consul");
+  expect(site.isRedirected(s1)).toBe(false);
+  await site.move(`${line} web.service.consul`);
+});
+
 test("a secondary datacenter leaves the ACLs of its federation alone", async () => {
   let primary = "";
   site = await ConsulSite.open({
@@ -43,12 +71,12 @@ test("a secondary datacenter leaves the ACLs of its federation alone", async () 
   await waitFor("the replication", () => site.ask(east, `GET /v1/acl/token/${revoked.AccessorID}`), 60_000);
   await site.restartHeddle(east);
   await waitFor("the import", () => site.move("import", east));
-  await site.move("switch --force", east);
+  await site.move("switch --accept wan-federation", east);
   await site.ask(west, `DELETE /v1/acl/token/${revoked.AccessorID}`);
   const created = await site.ask(west, "PUT /v1/acl/token", manager);
 
   expect((await site.tryMove("switch --back", east)).stderr).toContain("other datacenters share them");
-  await site.move("switch --back --force", east);
+  await site.move("switch --back --accept shared-acls", east);
   const write = async ({ SecretID }: { SecretID: string }) =>
     (await site.http(west, "PUT /v1/kv/a", { token: SecretID })).status;
   expect([await write(revoked), await write(created)]).toEqual([403, 200]);
@@ -73,8 +101,8 @@ test("the services of a set return, and a token that Consul refused stays revoke
   await apply({ services: [{ name: "db", address: "192.0.2.7", port: 5432 }] });
   const { SecretID } = await site.ask(s1, "PUT /v1/acl/token", { ...manager, ExpirationTTL: "72h" });
   const { losses } = await site.move("switch --back --dry-run");
-  expect(losses).toEqual([expect.stringContaining("24 hours")]);
-  await site.move("switch --back --force");
+  expect(losses).toEqual([{ name: "refused-token", text: expect.stringContaining("24 hours") }]);
+  await site.move("switch --back --accept refused-token");
   expect(await site.ask(s1, "GET /v1/catalog/service/db")).toMatchObject([{ ServiceAddress: "192.0.2.7" }]);
 
   await apply({});
@@ -147,7 +175,7 @@ test("a setting that Consul has lost stays off after the finish", async () => {
   await restart();
   await waitFor("the import", async () => (await site.move("import")).obstacles.length === 0);
   await site.stopConsul();
-  await site.move("finish --without-switch --force");
+  await site.move("finish --without-switch");
   await restart();
   const body = { Name: "script", Args: ["true"], Interval: "1h" };
   expect(await site.http(s1, "PUT /v1/agent/check/register", { body })).toMatchObject({ status: 400 });

@@ -15,6 +15,7 @@ import {
   type ServiceDefinition,
 } from "../../../registry/index.ts";
 import { type ConsulApi, type Json, pick, read, serviceFields, withoutZeros } from "../consul-api.ts";
+import { type Loss, loss } from "../messages.ts";
 
 export interface ConsulService {
   readonly kind: string;
@@ -110,17 +111,19 @@ export async function withRevokedToken(
 
 const catalogShape = z.object({ Services: z.record(z.string(), z.unknown()).nullable() }).nullable();
 
-/** Returns a sentence for each service that Consul's ACLs keep out of its catalog. Heddle would publish it. */
+/** Returns a loss for each service that Consul's ACLs keep out of its catalog. Heddle would publish it. */
 export async function unpublished(
   consul: ConsulApi,
   node: string,
   { services }: ConsulRegistrations,
-): Promise<string[]> {
+): Promise<Loss[]> {
   const found = await read(consul, `/v1/catalog/node/${encodeURIComponent(node)}`, catalogShape);
   const missing = [...services.keys()].filter((id) => !Object.hasOwn(found?.Services ?? {}, id));
-  return missing.map(
-    (id) =>
+  return missing.map((id) =>
+    loss(
+      "further-services",
       `service ${id} is not in Consul's catalog, and would appear; wait a minute if it is new, or else check its token`,
+    ),
   );
 }
 

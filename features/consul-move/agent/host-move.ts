@@ -9,13 +9,16 @@ import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
+import { parseHostPort } from "../../../daemon/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import { type ConsulSettings, readSettings } from "../host/consul-settings.ts";
-import { findUnit, replaceUnit } from "../host/consul-unit.ts";
+import { consulProcess, findUnit, replaceUnit } from "../host/consul-unit.ts";
+import { readLosses } from "../host/examine-consul.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { type HostReport, isAhead, isHeld, type Order, type Question } from "../messages.ts";
+import { type HostReport, isAhead, isHeld, type Loss, loss, type Order, type Question } from "../messages.ts";
+import { compareSides } from "./compare-sides.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
 import {
   type ConsulRegistrations,
@@ -45,6 +48,7 @@ export interface HostMoveOptions {
   readonly log: Log;
   readonly files: MoveFiles;
   readonly settings: ConsulSettings;
+  readonly servicesDir: string;
   readonly consul: () => LocalConsul;
   readonly gate: Gate;
   readonly redirect: Redirect;
@@ -118,7 +122,8 @@ export class HostMove {
     return this.#runner.close();
   }
 
-  async report({ wants }: Question): Promise<HostReport> {
+  async report({ wants, key }: Question): Promise<HostReport> {
+    const { consul, settings, clock } = this.#options;
     this.#runner.request();
     await this.#runner.caughtUp();
     const { stage, round } = this.#progress;
@@ -128,6 +133,7 @@ export class HostMove {
       stage,
       round,
       pending,
+      comparison: wants === "comparison" ? await compareSides(consul(), settings, key, clock) : undefined,
       survey: wants === "survey" && stage !== "finished" ? await this.#survey() : undefined,
     };
   }
@@ -278,36 +284,50 @@ export class HostMove {
   }
 
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
-    const { consul, settings, registrations, resolvesAll } = this.#options;
+    const { consul, settings, servicesDir, registrations, resolvesAll } = this.#options;
     const isImport = this.#progress.stage === "beside";
     const isConsulUp = await consul().isListening();
-    const state = { isConsulUp, unit: await findUnit(settings, isConsulUp), resolvesAll: resolvesAll() };
+    const ports = (["http", "https"] as const).flatMap((scheme) =>
+      settings.listeners[scheme].map((text) => ({
+        protocol: `${scheme}:` as const,
+        port: parseHostPort("", text).port,
+      })),
+    );
+    const state = {
+      isConsulUp,
+      ports,
+      unit: await findUnit(settings, isConsulUp),
+      resolvesAll: resolvesAll(),
+    };
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());
       const obstacles = [...(isImport ? changedSettings(settings, now) : []), ...plan.obstacles];
       if (isImport) obstacles.push(...this.#obstacles.lasting.filter((each) => !obstacles.includes(each)));
+      if (isImport && !consulProcess(now)) obstacles.push(notListening);
       const losses = isImport
         ? [
-            ...now.losses,
+            ...(await readLosses(consul(), now, servicesDir)),
             ...plan.losses,
             ...failingOnlyHere(found, registrations),
             ...(await unpublished(consul(), now.node, found)),
           ]
         : [...plan.losses, ...(await this.#lostTokens())];
       const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
-      return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: some(losses) };
+      // No name may be cut off, because each needs consent.
+      const named = [...Map.groupBy(losses, ({ name }) => name).values()].flatMap(some);
+      return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: named };
     } catch (error) {
       return { ...state, differences: [], obstacles: [messageOf(error)], losses: [] };
     }
   }
 
-  async #lostTokens(): Promise<string[]> {
+  async #lostTokens(): Promise<Loss[]> {
     const { settings, hasConsulsDefaultToken } = this.#options;
     if (settings.acl === "off") return [];
     return [
-      ...((await hasConsulsDefaultToken()) ? [] : [changedToken]),
-      ...(this.#haveFilesChanged ? [changedFiles] : []),
+      ...((await hasConsulsDefaultToken()) ? [] : [loss("default-token", changedToken)]),
+      ...(this.#haveFilesChanged ? [loss("definition-files", changedFiles)] : []),
     ];
   }
 
@@ -335,14 +355,15 @@ export class HostMove {
 
 function changedSettings(before: ConsulSettings, now: ConsulSettings): string[] {
   const fields = Object.keys(before) as (keyof ConsulSettings)[];
-  const changed = fields.filter(
-    (field) => field !== "losses" && !isDeepStrictEqual(before[field], now[field]),
-  );
+  const changed = fields.filter((field) => !isDeepStrictEqual(before[field], now[field]));
   if (changed.length === 0) return [];
   return [
     `Consul's settings have changed since Heddle read them (${changed.join(", ")}); repeat the set-up of this host`,
   ];
 }
+
+const notListening =
+  "Consul's process does not itself listen on this host, so clients could pass the redirect; run its container with --network host";
 
 const changedToken =
   "the default token has changed since the switch, and Consul has the earlier one; set it again after the way back";

@@ -13,7 +13,7 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { isSame } from "../consul-api.ts";
-import { type Difference, type Findings, noDifference } from "../messages.ts";
+import { type Difference, type Findings, type Loss, loss, noDifference } from "../messages.ts";
 import type { ConsulCheck, ConsulRegistrations } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
 
@@ -117,7 +117,10 @@ export function planImport(
   registerChecks(planChecks(""));
   for (const [id, { kind, isNative, definition }] of consul.services) {
     const current = state.service(id);
-    if (kind !== "") plan.losses.push(`service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
+    if (kind !== "")
+      plan.losses.push(
+        loss("service-mesh", `service ${id} is a ${kind} of the service mesh, which Heddle lacks`),
+      );
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
     else if (current?.meta[registrarMeta.source]) {
       // Registrator has registered it from the same labels.
@@ -129,7 +132,12 @@ export function planImport(
         );
     } else {
       if (isNative)
-        plan.losses.push(`service ${id} is native to the service mesh, and gets no certificates from Heddle`);
+        plan.losses.push(
+          loss(
+            "service-mesh",
+            `service ${id} is native to the service mesh, and gets no certificates from Heddle`,
+          ),
+        );
       const changedChecks = planChecks(id);
       if (!changedChecks) continue;
       plan.copied.push(`service ${id}`);
@@ -137,7 +145,10 @@ export function planImport(
       const isEqual = current !== undefined && isSame(serviceJson(current), serviceJson(definition));
       if (isFromFile && !isEqual)
         plan.losses.push(
-          `service ${id} differs from its definition file, which Heddle follows; reload Consul`,
+          loss(
+            "definition-files",
+            `service ${id} differs from its definition file, which Heddle follows; reload Consul`,
+          ),
         );
       if (!note(services, id, current !== undefined, isEqual || isFromFile))
         registerChecks(changedChecks, id);
@@ -155,7 +166,10 @@ export function planImport(
       ? "its container's labels or variables"
       : "its registration in Heddle";
     plan.losses.push(
-      `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
+      loss(
+        "further-services",
+        `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
+      ),
     );
   }
   for (const [id, check] of consul.checks) step(`check ${id}`, () => copyStatus(id, check, own));
@@ -184,12 +198,15 @@ async function copyStatus(id: string, { status, output }: ConsulCheck, { state, 
   if (state.check(id)?.definition.probe.kind === "ttl") await backend.setCheck(id, status, output);
 }
 
-/** Returns a sentence for each check whose probe works in Consul, but not yet in Heddle. */
-export function failingOnlyHere(consul: ConsulRegistrations, { state }: OwnRegistrations): string[] {
+/** Returns a loss for each check whose probe works in Consul, but not yet in Heddle. */
+export function failingOnlyHere(consul: ConsulRegistrations, { state }: OwnRegistrations): Loss[] {
   return state.checks().flatMap(({ record: { id, status, output }, definition }) => {
     const isWorse = status === "critical" && (consul.checks.get(id)?.status ?? status) !== status;
     if (!isWorse || !("intervalMs" in definition.probe)) return [];
-    return `check ${id} is critical only in Heddle: ${output.slice(0, 200) || "it has not run yet; wait for its interval"}`;
+    return loss(
+      "failing-checks",
+      `check ${id} is critical only in Heddle: ${output.slice(0, 200) || "it has not run yet; wait for its interval"}`,
+    );
   });
 }
 

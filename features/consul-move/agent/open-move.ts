@@ -58,6 +58,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     log,
     files,
     settings,
+    servicesDir: options.servicesDir,
     consul,
     gate,
     redirect,

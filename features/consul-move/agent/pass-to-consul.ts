@@ -3,6 +3,7 @@ import { type ApiHandler, plainText } from "../../../api/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import { consulMoveLimits } from "../limits.ts";
+import { via } from "../messages.ts";
 
 /** They describe one connection (RFC 9110 section 7.6.1), or the listener sets them itself. */
 const ofConnection = /^(?:connection|keep-alive|te|transfer-encoding|upgrade|expect|content-length|date)$/i;
@@ -21,7 +22,7 @@ export function passToConsul(consul: () => LocalConsul): ApiHandler {
       const api = consul();
       const response = await api.pass({ method, path, headers, body: content, signal, client });
       const { statusCode: status = 500, rawHeaders } = response;
-      const kept: Record<string, string> = {};
+      const kept: Record<string, string> = { Via: via };
       for (let at = 0; at < rawHeaders.length; at += 2) {
         const [name = "", value = ""] = rawHeaders.slice(at, at + 2);
         if (!ofConnection.test(name)) kept[name] = name in kept ? `${kept[name]}, ${value}` : value;

@@ -10,6 +10,7 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { type ConsulApi, isSame, type Json, write } from "../consul-api.ts";
+import { loss } from "../messages.ts";
 import type { ConsulRegistrations } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
 import {
@@ -73,7 +74,12 @@ export function planReturn(
     const { id } = service;
     if (service.meta[registrarMeta.source] || service.kind !== "") {
       if (!consul.services.has(id))
-        plan.losses.push(`service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`);
+        plan.losses.push(
+          loss(
+            "container-services",
+            `service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`,
+          ),
+        );
       continue;
     }
     plan.copied.push(`service ${id}`);

@@ -1,5 +1,5 @@
 /**
- * The settings of a Consul agent that matter during a move, read from `/v1/agent/self`. docs/reference/consul-move.md lists them.
+ * The settings of a Consul agent that Heddle follows or refuses, read from `/v1/agent/self`. docs/reference/consul-move.md lists them.
  * `DebugConfig` is no stable interface, so a field that some release lacks has the value that this release behaves by.
  */
 import * as z from "zod";
@@ -12,8 +12,6 @@ const tlsShape = z.object({
   CAFile: text,
   CertFile: text,
   VerifyIncoming: flag,
-  TLSMinVersion: text,
-  CipherSuites: z.array(z.unknown()).default([]),
 });
 
 const selfShape = z.object({
@@ -36,28 +34,17 @@ const selfShape = z.object({
     ACLTokens: z.object({ EnablePersistence: flag, ACLDNSToken: z.string().optional() }).optional(),
     AllowWriteHTTPFrom: z.array(z.unknown()),
     HTTPBlockEndpoints: z.array(z.string()),
-    HTTPResponseHeaders: z.record(z.string(), z.string()).default({}),
     EnableLocalScriptChecks: z.boolean(),
     EnableRemoteScriptChecks: z.boolean(),
-    EnableAgentTLSForChecks: flag,
-    DisableRemoteExec: z.boolean().default(true),
     TLS: z.object({ HTTPS: tlsShape }).optional(),
     VerifyIncomingHTTPS: flag,
-    TLSCipherSuites: z.array(z.unknown()).default([]),
     AutoEncryptTLS: flag,
     AutoConfig: z.object({ Enabled: z.boolean() }).optional(),
     DNSDomain: z.string(),
     DNSAltDomain: text,
     DNSRecursors: texts,
-    DNSOnlyPassing: flag,
-    DNSARecordLimit: z.number().default(0),
     DNSNodeTTL: z.string().default("0s"),
     DNSServiceTTL: z.record(z.string(), z.string()).default({}),
-    SessionTTLMin: z.string().default("0s"),
-    KVMaxValueSize: z.number().default(0),
-    TranslateWANAddrs: flag,
-    Watches: z.array(z.unknown()).default([]),
-    Telemetry: z.object({ StatsdAddr: text, StatsiteAddr: text, DogstatsdAddr: text }).optional(),
     VersionMetadata: text,
   }),
 });
@@ -83,8 +70,6 @@ export const settingsShape = z.object({
   tls: z.object({ cert: z.string(), verifiesClients: z.boolean(), clientCa: z.string() }),
   /** Settings without a counterpart that restrict access, each with its fix. */
   refusals: texts,
-  /** Other settings without a counterpart, each with its effect. */
-  losses: texts,
 });
 export type ConsulSettings = z.infer<typeof settingsShape>;
 
@@ -123,8 +108,7 @@ export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
       verifiesClients: tls.VerifyIncoming || config.VerifyIncomingHTTPS,
       clientCa: tls.CAFile,
     },
-    refusals: chosen(refusalsOf(config)),
-    losses: chosen(lossesOf(config)),
+    refusals: refusalsOf(config).flatMap(([applies, sentence]) => (applies ? sentence : [])),
   };
 }
 
@@ -132,13 +116,7 @@ function addressesOf(urls: readonly string[]): string[] {
   return [...new Set(urls.flatMap((url) => /^(?:tcp|udp):\/\/(.*)$/.exec(url)?.[1] ?? []))];
 }
 
-type Sentences = readonly (readonly [applies: unknown, sentence: string])[];
-
-function chosen(sentences: Sentences): string[] {
-  return sentences.flatMap(([applies, sentence]) => (applies ? sentence : []));
-}
-
-function refusalsOf(config: Config): Sentences {
+function refusalsOf(config: Config): readonly (readonly [applies: unknown, sentence: string])[] {
   const restricts = (name: string) => `${name} restricts access, and Heddle has no such setting`;
   return [
     [
@@ -164,54 +142,6 @@ function refusalsOf(config: Config): Sentences {
     [
       config.VersionMetadata.includes("ent"),
       "Consul Enterprise has namespaces and partitions, which Heddle lacks; move to Consul's community edition first",
-    ],
-  ];
-}
-
-function lossesOf(config: Config): Sentences {
-  const { Telemetry: telemetry, SessionTTLMin } = config;
-  const { TLSMinVersion, CipherSuites } = config.TLS?.HTTPS ?? config;
-  const isTlsChosen =
-    !/^$|1_?2$/.test(TLSMinVersion) || [...CipherSuites, ...config.TLSCipherSuites].length > 0;
-  return [
-    [
-      config.HTTPSAddrs.length > 0 && isTlsChosen,
-      "tls_min_version and tls_cipher_suites are not followed: HTTPS accepts TLS 1.2 and 1.3 with the usual ciphers",
-    ],
-    [config.Watches.length > 0, "the handlers of `watches` end with Consul; run each with `consul watch`"],
-    [
-      config.DNSOnlyPassing,
-      "dns_config.only_passing has no counterpart: DNS also returns instances with a warning",
-    ],
-    [
-      config.DNSARecordLimit > 0,
-      "dns_config.a_record_limit is not followed; Heddle's setting `subset` is similar",
-    ],
-    [
-      config.DNSRecursors.length > 0 && config.DNSAddrs.some((url) => !/\/\/(?:127\.|\[::1\])/.test(url)),
-      "recursors serve only this host and the fabric's containers: other machines get no outside names",
-    ],
-    [
-      Object.keys(config.HTTPResponseHeaders).length > 0,
-      "http_config.response_headers has no counterpart: responses lack these headers",
-    ],
-    [
-      config.EnableAgentTLSForChecks,
-      "enable_agent_tls_for_checks has no counterpart: checks send no certificate",
-    ],
-    [!config.DisableRemoteExec, "remote execution has no counterpart: `consul exec` stops working"],
-    [
-      /^[1-9](?:\.\d+)?s$|ms$/.test(SessionTTLMin),
-      "session_ttl_min is not followed: a TTL must be at least 10s",
-    ],
-    [
-      config.KVMaxValueSize > 512 * 1024,
-      "limits.kv_max_value_size is not followed; set limits.kv-value-size",
-    ],
-    [config.TranslateWANAddrs, "translate_wan_addrs has no counterpart"],
-    [
-      telemetry && Object.values(telemetry).some(Boolean),
-      "telemetry is not sent to statsd; scrape /v1/agent/metrics instead",
     ],
   ];
 }

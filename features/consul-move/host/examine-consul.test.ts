@@ -9,7 +9,7 @@ import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { examineConsul } from "./examine-consul.ts";
 import { followSettings } from "./follow-settings.ts";
 
-test("Consul's token for DNS and its TTLs are followed, and are no loss", async () => {
+test("Consul's token for DNS and its TTLs are followed", async () => {
   const DataDir = testDirectory();
   const DebugConfig = {
     Datacenter: "dc1",
@@ -39,7 +39,6 @@ test("Consul's token for DNS and its TTLs are followed, and are no loss", async 
     writeFileSync(join(DataDir, "acl-tokens.json"), JSON.stringify(persisted));
     const consul = await examineConsul(own, `127.0.0.1:${(server.address() as AddressInfo).port}`);
     consul.save();
-    expect(consul.settings.losses).toEqual([]);
     return followSettings(consul.settings, consul.facts, () => undefined);
   };
   const file = join(own, "consul/dns.token");

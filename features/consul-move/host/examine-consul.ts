@@ -3,16 +3,20 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import * as z from "zod";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
+import { read } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
+import { type Loss, loss } from "../messages.ts";
+import { readAgentToken } from "./agent-token.ts";
 import { type ConsulSettings, readSettings } from "./consul-settings.ts";
 import { readDefaultToken } from "./default-token.ts";
-import { readDnsToken } from "./dns-token.ts";
 import type { HostFacts } from "./follow-settings.ts";
 import { type ConsulAccess, LocalConsul } from "./local-consul.ts";
 import { MoveFiles } from "./move-files.ts";
 import { isRedirected, orUndefined } from "./places.ts";
+import { settingLosses } from "./setting-losses.ts";
 
 /** The folders of Consul's packages, of the usual roles of Ansible and Puppet, and of its image. */
 const configDirs = [
@@ -63,7 +67,9 @@ export async function examineConsul(dataDir: string, address: string | undefined
     const { dnsTokenIn } = settings;
     const dnsToken =
       dnsTokenIn &&
-      orUndefined(() => readDnsToken(facts.configDir, dnsTokenIn === "data" ? settings.dataDir : undefined));
+      orUndefined(() =>
+        readAgentToken("dns", facts.configDir, dnsTokenIn === "data" ? settings.dataDir : undefined),
+      );
     return {
       settings,
       facts: { ...facts, dnsTokenFile: dnsToken && dnsTokenPath },
@@ -83,6 +89,23 @@ export async function examineConsul(dataDir: string, address: string | undefined
   } finally {
     consul.close();
   }
+}
+
+/** Returns the settings that Heddle neither follows nor refuses. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+export async function readLosses(
+  consul: LocalConsul,
+  { acl, dataDir }: ConsulSettings,
+  configDir: string,
+): Promise<Loss[]> {
+  const { DebugConfig } = await read(consul, "/v1/agent/self", z.object({ DebugConfig: z.looseObject({}) }));
+  const has = (kind: "agent_recovery" | "agent_master") =>
+    orUndefined(() => readAgentToken(kind, configDir, dataDir));
+  const hasRecoveryToken = acl !== "off" && (has("agent_recovery") || has("agent_master"));
+  const ofToken = loss(
+    "recovery-token",
+    "Heddle refuses the agent's recovery token; use root's socket instead",
+  );
+  return [...settingLosses(DebugConfig), ...(hasRecoveryToken ? [ofToken] : [])];
 }
 
 /** Only a purge leaves a later stage without the token. Consul has had the clients since. @throws MOVE_REFUSED */

@@ -16,7 +16,6 @@ const plain: ConsulSettings = {
   scripts: "none",
   tls: { cert: "", verifiesClients: false, clientCa: "" },
   refusals: [],
-  losses: [],
 };
 const host: HostFacts = {
   hasIpv6: true,

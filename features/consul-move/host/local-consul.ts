@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { Agent, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
-import { connectionPool, sendRequest } from "../../../base/http/index.ts";
+import { connectionPool, type HttpRequest, sendRequest } from "../../../base/http/index.ts";
 import { readAtMost } from "../../../base/text/index.ts";
 import type { Answer, ConsulApi } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
@@ -42,6 +42,7 @@ export class LocalConsul implements ConsulApi {
   readonly #access: ConsulAccess;
   readonly #timeoutMs: number;
   readonly #agent: Agent;
+  readonly #certificate: Pick<HttpRequest, "cert" | "key">;
 
   /** @throws FILES_READ_FAILED */
   constructor(access: ConsulAccess, timeoutMs: number) {
@@ -49,11 +50,11 @@ export class LocalConsul implements ConsulApi {
     this.#access = access;
     this.#timeoutMs = timeoutMs;
     const isTls = new URL(url).protocol !== "http:";
-    this.#agent = connectionPool(isTls, {
-      maxFreeSockets: 16,
+    this.#certificate = {
       ...(isTls && clientCert && { cert: readPem("CONSUL_CLIENT_CERT", clientCert, "certificate") }),
       ...(isTls && clientKey && { key: readPem("CONSUL_CLIENT_KEY", clientKey, "key") }),
-    });
+    };
+    this.#agent = connectionPool(isTls, { maxFreeSockets: 16, ...this.#certificate });
   }
 
   async request(
@@ -64,9 +65,14 @@ export class LocalConsul implements ConsulApi {
   ): Promise<Answer> {
     const signal = AbortSignal.timeout(this.#timeoutMs);
     const headers = token ? { "X-Consul-Token": token } : {};
-    const response = await this.pass({ method, path, headers, body, signal });
-    const text = (await this.bodyOf(response)).toString();
-    return { status: response.statusCode ?? 0, headers: response.headers, text };
+    return this.#answerOf(await this.pass({ method, path, headers, body, signal }));
+  }
+
+  /** Sends a GET to another listener of this host, from an ordinary address. @throws Node's errors, MOVE_CONSUL_UNREACHABLE */
+  async askAsClient(url: string, path: string, hasToken: boolean): Promise<Answer> {
+    const headers = hasToken && this.#access.token ? { "X-Consul-Token": this.#access.token } : {};
+    const own = { agent: false, rejectUnauthorized: false, timeoutMs: consulMoveLimits.probeTimeoutMs };
+    return this.#answerOf(await sendRequest({ url, path, headers, ...own, ...this.#certificate }));
   }
 
   /** Resolves with the start of the response. @throws MOVE_CONSUL_UNREACHABLE */
@@ -103,6 +109,11 @@ export class LocalConsul implements ConsulApi {
 
   close(): void {
     this.#agent.destroy();
+  }
+
+  async #answerOf(response: IncomingMessage): Promise<Answer> {
+    const text = (await this.bodyOf(response)).toString();
+    return { status: response.statusCode ?? 0, headers: response.headers, text };
   }
 
   #fail(cause: unknown): never {

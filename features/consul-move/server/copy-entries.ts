@@ -7,7 +7,7 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { Slots } from "../../../base/queue/index.ts";
 import { isSame } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { type Difference, type Findings, noDifference } from "../messages.ts";
+import { type Difference, type Findings, loss, noDifference } from "../messages.ts";
 import type { Entry, EntryKind, Side } from "./entry-kinds.ts";
 
 export interface Copy extends Findings {
@@ -65,7 +65,9 @@ async function copyKind(kind: EntryKind, options: CopyOptions, copy: Copy): Prom
       `auth method ${String(entry.content["AuthMethod"]).toLowerCase()}`,
     );
     const isVital = kind.isVital?.(entry) && !lacksMethod;
-    copy[isVital ? "obstacles" : "losses"].push(`${subject}${described} cannot be copied: ${why}`);
+    const text = `${subject}${described} cannot be copied: ${why}`;
+    if (isVital) copy.obstacles.push(text);
+    else copy.losses.push(loss(`refused ${kind.noun}`, text));
     copy.skipped.push(subject);
     const current = existing.get(entry.name);
     if (current && !isVital && !isDryRun) await kind.remove(to.api, current);
@@ -73,7 +75,7 @@ async function copyKind(kind: EntryKind, options: CopyOptions, copy: Copy): Prom
   const put = async (entry: Entry) => {
     const subject = subjectOf(kind, entry);
     const current = existing.get(entry.name);
-    if (entry.loss) copy.losses.push(`${subject}: ${entry.loss}`);
+    if (entry.lost) copy.losses.push(loss(entry.lost.name, `${subject}: ${entry.lost.text}`));
     if (current && isTaken(subject))
       copy.obstacles.push(`${subject} exists on both sides; delete or rename one of them`);
     else if (entry.flaw) await refuse(entry, entry.flaw);

@@ -8,6 +8,7 @@ import { Slots } from "../../../base/queue/index.ts";
 import { anonymousTokenId, livenessCheckId, parseGoDuration } from "../../../registry/index.ts";
 import { type ConsulApi, type Json, pick, read, serviceFields, withoutZeros, write } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
+import { type Loss, loss } from "../messages.ts";
 
 export interface Entry {
   /** Identifies the entry on both sides. */
@@ -19,7 +20,7 @@ export interface Entry {
   /** The reason why it must not be copied. */
   readonly flaw?: string | undefined;
   /** A part of it that does not move. */
-  readonly loss?: string | undefined;
+  readonly lost?: Loss | undefined;
 }
 
 export interface EntryKind {
@@ -251,10 +252,10 @@ const externalNodes: EntryKind = {
         ),
         Checks: byId((checksOf.get(shown["Node"]) ?? []).map(comparedCheck), "CheckID", checkFields),
       };
-      const loss = services.some(({ Kind, Connect }) => Kind || Object(Connect).Native)
-        ? "its proxies, gateways and native services are part of the service mesh"
+      const lost = services.some(({ Kind, Connect }) => Kind || Object(Connect).Native)
+        ? loss("service-mesh", "its proxies, gateways and native services are part of the service mesh")
         : undefined;
-      return { name: String(shown["Node"]).toLowerCase(), content, shown, loss };
+      return { name: String(shown["Node"]).toLowerCase(), content, shown, lost };
     });
   },
   async put(api, { content, shown }, current) {
@@ -290,13 +291,13 @@ const queries: EntryKind = {
         ...pick(shown, "Name", "Session", "Template", "Service"),
         DNS: { TTL: ttlMs && `${ttlMs}ms` },
       };
-      const loss = shown["Token"]
-        ? "it runs with the rights of its client instead of its own Token"
+      const lost = shown["Token"]
+        ? loss("query-tokens", "it runs with the rights of its client instead of its own Token")
         : undefined;
       const name = String(
         shown["Name"] || (Object(shown["Template"]).Type ? '""' : shown["ID"]),
       ).toLowerCase();
-      return { name, content: withoutZeros(fields) as Json, shown, loss };
+      return { name, content: withoutZeros(fields) as Json, shown, lost };
     }),
   put(api, { content, shown }, current) {
     if (current)

@@ -9,8 +9,8 @@ const doubts = (record: Partial<MoveRecord>) =>
     differences: [ofTokens, ofKeys],
   });
 
-test("an import deletes tokens without --force only while the fabric knows its own", () => {
-  expect(doubts({})).toEqual([expect.stringContaining("would delete 1 token that Consul lacks")]);
+test("an import deletes tokens without consent only while the fabric knows its own", () => {
+  expect(doubts({})).toEqual([{ name: "own-tokens", text: expect.stringContaining("would delete 1 token") }]);
   expect(doubts({ own: ["token other"] })).toEqual([]);
   expect(doubts({ importedIndex: 9 })).toEqual([]);
 });

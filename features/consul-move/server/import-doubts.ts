@@ -1,5 +1,6 @@
 /** Finds the signs that an import would delete data that is still needed. Pure. */
 import { count } from "../../../base/text/index.ts";
+import { type Loss, loss } from "../messages.ts";
 import type { ConsulKeys } from "./consul-keys.ts";
 import { type Copy, deletesAll } from "./copy-entries.ts";
 import type { MoveRecord } from "./move-record.ts";
@@ -9,7 +10,7 @@ export function doubtsAbout(
   { round, own, importedIndex }: MoveRecord,
   ofKeys: Copy["differences"][number],
   { differences }: Pick<Copy, "differences">,
-): string[] {
+): Loss[] {
   const lost = ofKeys.change.length + ofKeys.delete.length;
   const emptied = differences.filter((each) => deletesAll(each) && (each !== ofKeys || keys.length === 0));
   // A complete backup lacks the record, and the hosts know only its stage and its round.
@@ -18,17 +19,22 @@ export function doubtsAbout(
   return [
     ...(isRestored && tokens > 0
       ? [
-          `the restored fabric cannot tell its own tokens, so the import would delete ${count(tokens, "token")} that Consul lacks`,
+          loss(
+            "own-tokens",
+            `the restored fabric cannot tell its own tokens, so the import would delete ${count(tokens, "token")} that Consul lacks`,
+          ),
         ]
       : []),
     ...(round === 0 && lost > 0
-      ? [`the first import would replace or delete ${count(lost, "key")} of this fabric`]
+      ? [loss("own-keys", `the first import would replace or delete ${count(lost, "key")} of this fabric`)]
       : []),
     ...(index < (importedIndex ?? 0)
-      ? ["Consul's keys are older than those of the last import, as after a restore"]
+      ? [loss("older-keys", "Consul's keys are older than those of the last import, as after a restore")]
       : []),
     ...(round > 0
-      ? emptied.map(({ kind }) => `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`)
+      ? emptied.map(({ kind }) =>
+          loss(`every ${kind}`, `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`),
+        )
       : []),
-  ].map((doubt) => `${doubt}; add --force if that is right`);
+  ];
 }

@@ -19,6 +19,7 @@ import {
 import type { Store } from "../../../store/index.ts";
 import { type ConsulApi, read, tokenFix } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
+import type { Loss } from "../messages.ts";
 import { compareKeys } from "./compare-keys.ts";
 import {
   type ConsulKeys,
@@ -98,8 +99,8 @@ export class Importer {
     return [...this.#own];
   }
 
-  /** Changes nothing. @param isForced accepts the loss of Heddle's keys */
-  async check(record: MoveRecord, isForced: boolean): Promise<Imported> {
+  /** Changes nothing. The doubts are those of the losses that already an import causes. */
+  async check(record: MoveRecord): Promise<Imported & { readonly doubts: readonly Loss[] }> {
     const { registry, acl, valueBytesMax = registryLimits.kvValueBytesMax } = this.#sides;
     await assertManages(this.#sides);
     await registry.barrier();
@@ -115,11 +116,10 @@ export class Importer {
     await copyEntries(all, { ...this.#options(false), isLeftOut, isDryRun: true }, copy);
     const { keys, sessions, changes } = await this.#readKeys(false);
     copy.differences.push(changes.difference);
-    copy.obstacles.push(
-      ...rehearsed.obstacles,
-      ...(isForced ? [] : doubtsAbout(keys, record, changes.difference, copy)),
-    );
-    copy.losses.push(...rehearsed.losses.filter((each) => !copy.losses.includes(each)));
+    copy.obstacles.push(...rehearsed.obstacles);
+    const doubts = doubtsAbout(keys, record, changes.difference, copy);
+    const known = new Set(copy.losses.map(({ text }) => text));
+    copy.losses.push(...doubts, ...rehearsed.losses.filter(({ text }) => !known.has(text)));
     const refusalOf = (check: () => void) => {
       try {
         check();
@@ -147,7 +147,7 @@ export class Importer {
       copy.obstacles.push(
         `more than ${consulMoveLimits.unsharedMax} entries would exist on only one side; delete unused ones`,
       );
-    return { copy, keys, sessions };
+    return { copy, keys, sessions, doubts };
   }
 
   /** Makes the reads of the final copy, so that its time can be measured. */

@@ -7,31 +7,40 @@
  */
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
-import { formatDuration, someOf } from "../../../base/text/index.ts";
+import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
 import { type DnsRights, dnsRightsKey, parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
 import { consulMoveLimits } from "../limits.ts";
-import { type Findings, isAhead, isHeld, type Outcome, type Stage } from "../messages.ts";
-import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
+import { type Findings, isAhead, isHeld, loss, type Outcome, plainKey, type Stage } from "../messages.ts";
+import { type ConsulKeys, markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import { type Copy, emptyCopy } from "./copy-entries.ts";
 import { Importer, type Sides } from "./importer.ts";
 import { endOf, isUnderWay, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
 import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
-import { planFinish, siteFindings, tenantObstacles, tooLong } from "./site-findings.ts";
+import {
+  bypasses,
+  hostFindings,
+  planFinish,
+  siteFindings,
+  tenantObstacles,
+  tooLong,
+} from "./site-findings.ts";
 import type { SiteHosts, Survey } from "./site-hosts.ts";
 
 const { holdMaxMs, holdGraceMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
 /** Time that a hold needs besides the copy: for the agents, and for two writes. */
 const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
-const repeatImport = "it was made for a switch; repeat `heddle consul import`";
+const repeatImport = "the last import was made for a switch; repeat `heddle consul import`";
+export const changedKeys = "Consul's keys have changed since the last import; repeat `heddle consul import`";
 const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
 export interface Choices {
   readonly isDryRun: boolean;
-  readonly isForced: boolean;
+  /** The names of losses. */
+  readonly accepted: readonly string[];
 }
 
 export class MoveCommand {
@@ -77,28 +86,46 @@ export class MoveCommand {
     this.#stored = stored;
   }
 
-  async import({ isDryRun, isForced }: Choices): Promise<Outcome> {
+  async import({ isDryRun, accepted }: Choices): Promise<Outcome> {
     this.#assertStage("import from Consul", "beside");
     const importer = new Importer(this.#sides);
-    const { copy } = await importer.check(this.#record, isForced);
+    const { copy, doubts } = await importer.check(this.#record);
     const ofSite = await this.#findings();
     if (isDryRun) return this.#outcome(copy, ofSite);
     const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
-    if (obstacles.length > 0) throw refused("import from Consul", obstacles);
-    const imported = await this.#import(importer, [...ofSite.obstacles, ...copy.losses, ...ofSite.losses][0]);
+    assertAccepted("import from Consul", [{ obstacles, losses: [...doubts] }], accepted);
+    const names = [...copy.losses, ...ofSite.losses].flatMap((each) =>
+      doubts.includes(each) ? [] : each.name,
+    );
+    const lost = [...new Set(names), ...(ofSite.obstacles.length > 0 ? ["obstacles"] : [])];
+    const { copy: imported } = await this.#import(importer, { lost, incomplete: undefined });
     await this.#confirm(orderWaitMs).catch(() => undefined);
     return this.#outcome(imported, ofSite);
   }
 
-  async switchToHeddle({ isDryRun, isForced }: Choices): Promise<Outcome> {
+  async switchToHeddle({ isDryRun, accepted }: Choices): Promise<Outcome> {
     if (this.#record.stage !== "beside") return this.#outcome(emptyCopy());
     const importer = new Importer(this.#sides);
-    const { copy, sessions } = await importer.check(this.#record, isForced);
+    const { copy, keys, sessions } = await importer.check(this.#record);
     const estimateMs = holdOverheadMs + (await this.#timeOf(() => importer.rehearse()));
     const holdMs = holdMsFor(sessions.values());
     const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
-    if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
-    assertAccepted("switch to Heddle", [copy, ofSite], isForced);
+    if (isDryRun) {
+      const isBehind = copy.differences.some(
+        (each) => each.kind !== "key" && each.create.length + each.change.length + each.delete.length > 0,
+      );
+      if (isBehind || this.#record.importedIndex === undefined)
+        copy.notes.push(
+          "The answers of both sides were not compared; for that, first run `heddle consul import`.",
+        );
+      else {
+        const { obstacles, losses } = await this.#compare(keys);
+        copy.obstacles.push(...obstacles);
+        copy.losses.push(...losses);
+      }
+      return this.#outcome(copy, ofSite, estimateMs);
+    }
+    assertAccepted("switch to Heddle", [copy, ofSite], accepted);
     if (this.#record.importedIndex === undefined)
       throw refused("switch to Heddle", ["nothing is imported; first run `heddle consul import`"]);
     const { consul, delays } = this.#sides;
@@ -106,9 +133,15 @@ export class MoveCommand {
     await delays.waitOut(consul);
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
-        await this.#import(importer, repeatImport);
+        const { keys } = await this.#import(importer, { incomplete: repeatImport });
+        await this.#confirm(orderWaitMs);
+        // A repeated attempt finds the hosts redirected.
+        if (this.#record.redirected.length > 0) return;
+        assertAccepted("compare both sides", [await this.#compare(keys)], accepted);
         await this.#write({ redirected: this.#nodes });
         await this.#confirm(orderWaitMs);
+        const missed = await bypasses(this.#sides, this.#survey);
+        if (missed.length > 0) throw refused("redirect all clients", missed);
       },
       finish: async () => {
         const { copy, keys, sessions } = await importer.copy(true);
@@ -132,7 +165,7 @@ export class MoveCommand {
     });
   }
 
-  async switchBack({ isDryRun, isForced }: Choices): Promise<Outcome> {
+  async switchBack({ isDryRun, accepted }: Choices): Promise<Outcome> {
     if (this.#record.stage === "beside") return this.#outcome(emptyCopy());
     this.#assertStage("switch back to Consul", "switched");
     if (this.#record.importedIndex === undefined) throw refused("switch back to Consul", [lostCopy]);
@@ -144,12 +177,12 @@ export class MoveCommand {
     const holdMs = holdMsFor(registry.sessions().map(({ ttl }) => ({ ttlMs: parseGoDuration(ttl) ?? 0 })));
     const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
     if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
-    assertAccepted("switch back to Consul", [copy, ofSite], isForced);
+    assertAccepted("switch back to Consul", [copy, ofSite], accepted);
     const keysIndex = () => registry.indexOf({ kind: "kvPrefix", prefix: "" });
     const outcome = await this.#switch("returning", holdMs, ofSite, {
       prepare: async () => {
         await this.#write({ left: undefined });
-        assertAccepted("copy the data", [await returner.copy(this.#record, "bulk")], isForced);
+        assertAccepted("copy the data", [await returner.copy(this.#record, "bulk")], accepted);
       },
       finish: async () => {
         await registry.barrier();
@@ -177,19 +210,21 @@ export class MoveCommand {
     return outcome;
   }
 
-  async finish(isWithoutSwitch: boolean, { isDryRun, isForced }: Choices): Promise<Outcome> {
-    const { stage, importedIndex, incomplete } = this.#record;
+  async finish(isWithoutSwitch: boolean, { isDryRun, accepted }: Choices): Promise<Outcome> {
+    const { stage, importedIndex, incomplete, lost = [] } = this.#record;
     const { obstacles, changes } = planFinish(this.#survey);
     if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
       obstacles.unshift(
         "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
       );
-    else if (stage === "beside" && incomplete && !isForced)
-      obstacles.push(
-        `the last import does not have all of Consul (${incomplete}); start Consul for that, or add --force`,
-      );
-    if (obstacles.length > 0) throw refused("finish the move", obstacles);
-    const outcome = () => this.#outcome({ ...emptyCopy(), notes: changes });
+    const index = stage === "beside" ? await readKeysIndex(this.#sides.consul).catch(() => 0) : 0;
+    const outdated = index > (importedIndex ?? 0) ? changedKeys : incomplete;
+    const ofImport = lost.map((name) => loss(name, `the last import has listed ${name}`));
+    const losses =
+      stage === "beside" ? [...(outdated ? [loss("later-changes", outdated)] : []), ...ofImport] : [];
+    if (!isDryRun || obstacles.length > 0)
+      assertAccepted("finish the move", [{ obstacles, losses }], accepted);
+    const outcome = () => this.#outcome({ ...emptyCopy(), losses, notes: changes });
     if (isDryRun) return outcome();
     const finished = {
       stage: "finished",
@@ -228,7 +263,7 @@ export class MoveCommand {
     return [...this.#survey.reports.keys()];
   }
 
-  async #import(importer: Importer, incomplete: string | undefined): Promise<Copy> {
+  async #import(importer: Importer, change: Partial<MoveRecord>) {
     // The record fences Heddle's copy, and names the entries that are its own.
     if (this.#record.round === 0) await this.#write({ own: importer.own });
     // The record also keeps new tenants out, but another server may have added one just before.
@@ -236,8 +271,21 @@ export class MoveCommand {
     const obstacles = tenantObstacles(this.#sides.registry);
     if (obstacles.length > 0) throw refused("import from Consul", obstacles);
     const { copy, keys } = await importer.copy(false);
-    await this.#write({ importedIndex: keys.index, skipped: copy.skipped, incomplete });
-    return copy;
+    await this.#write({ importedIndex: keys.index, skipped: copy.skipped, ...change });
+    return { copy, keys };
+  }
+
+  /** Lets each host ask both sides the same questions, among them for a key that has not changed since the import. */
+  async #compare({ keys }: ConsulKeys): Promise<Findings> {
+    const { importedIndex = 0 } = this.#record;
+    const old = keys.find(
+      ({ key, lockIndex, modifyIndex }) =>
+        lockIndex === 0 && modifyIndex <= importedIndex && plainKey.test(key),
+    );
+    const key = old && { name: old.key, index: old.modifyIndex };
+    const { reports, silent } = await this.#hosts.ask(this.#nodes, { wants: "comparison", key });
+    const { obstacles, losses } = hostFindings(reports, "comparison");
+    return { obstacles: [...[...silent].map(([node, why]) => `node ${node}: ${why}`), ...obstacles], losses };
   }
 
   async #switch(
@@ -358,11 +406,17 @@ function holdMsFor(sessions: Iterable<Pick<SessionSpec, "ttlMs">>): number {
   );
 }
 
-function assertAccepted(action: string, all: readonly Findings[], isForced: boolean): void {
+function assertAccepted(action: string, all: readonly Findings[], accepted: readonly string[]): void {
   const obstacles = all.flatMap((each) => each.obstacles);
-  const losses = all.flatMap((each) => each.losses);
+  const losses = all.flatMap((each) => each.losses).filter(({ name }) => !accepted.includes(name));
   if (obstacles.length > 0) throw refused(action, obstacles);
-  if (losses.length > 0 && !isForced) throw refused(action, losses, "; --force accepts what does not move");
+  const advice = `; review the losses with --dry-run, and confirm with --accept ${[...new Set(losses.map(({ name }) => shellWord(name)))].join(" ")}`;
+  if (losses.length > 0)
+    throw refused(
+      action,
+      losses.map(({ text }) => text),
+      advice,
+    );
 }
 
 function refused(action: string, [first, ...more]: readonly string[], advice = ""): FabricError {

@@ -25,6 +25,8 @@ const recordShape = z.object({
   importedIndex: z.number().optional(),
   /** The reason why the last import cannot be taken as Consul's final state. */
   incomplete: z.string().optional(),
+  /** The names of the losses that the last import has listed. */
+  lost: z.array(z.string()).optional(),
   /** True if a snapshot was restored since the switch. */
   wasRestored: z.boolean().optional(),
   /** The highest index of a session that Consul had at the switch. */

@@ -31,12 +31,12 @@ export function outcomeOf(
       counts: { create: create.length, change: change.length, delete: deleted.length },
     };
   });
-  const findings = (list: keyof Findings) => [...copy[list], ...ofSite[list]].slice(0, namedMax);
+  const losses = Map.groupBy([...copy.losses, ...ofSite.losses], ({ name }) => name);
   return {
     stage,
     differences,
-    obstacles: findings("obstacles"),
-    losses: findings("losses"),
+    obstacles: [...copy.obstacles, ...ofSite.obstacles].slice(0, namedMax),
+    losses: [...losses.values()].flatMap((all) => all.slice(0, namedMax)),
     notes: copy.notes,
     heldMs,
   };

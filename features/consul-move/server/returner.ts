@@ -8,6 +8,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import { type KvRecord, registryLimits, type SessionEntry } from "../../../registry/index.ts";
 import { assertWhole, write } from "../consul-api.ts";
+import { loss } from "../messages.ts";
 import { compareKeys, type KeyChanges } from "./compare-keys.ts";
 import { type ConsulKey, delayedKeys, readAllKeys, readSessions, txnOperationsMax } from "./consul-keys.ts";
 import {
@@ -50,7 +51,12 @@ export class Returner {
     const ownToken = await assertManages(this.#sides);
     const copy = emptyCopy();
     if (wasRestored)
-      copy.losses.push("a snapshot was restored in Heddle, so Consul would lose what that snapshot lacks");
+      copy.losses.push(
+        loss(
+          "restored-snapshot",
+          "a snapshot was restored in Heddle, so Consul would lose what that snapshot lacks",
+        ),
+      );
     const sessions = await readSessions(consul);
     const options: CopyOptions = {
       from: this.#from,
@@ -70,7 +76,10 @@ export class Returner {
     const keepsAcls = ownToken !== undefined && (await isFederated(consul, registry.datacenter));
     if (keepsAcls)
       copy.losses.push(
-        "Consul's ACLs stay as they are, because other datacenters share them; repeat your changes since the switch there",
+        loss(
+          "shared-acls",
+          "Consul's ACLs stay as they are, because other datacenters share them; repeat your changes since the switch there",
+        ),
       );
     const [{ keys }] = await Promise.all([
       readAllKeys(consul),
@@ -78,7 +87,10 @@ export class Returner {
     ]);
     if (ownToken && !registry.acl.tokens.get(ownToken))
       copy.losses.push(
-        `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
+        loss(
+          "move-token",
+          `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
+        ),
       );
     const created = copy.differences.find(({ kind }) => kind === "token")?.create ?? [];
     const ofLogins = created.filter((id) => registry.acl.tokens.get(id)?.authMethod);
@@ -90,10 +102,12 @@ export class Returner {
     const { puts, deletes, difference } = compareKeys(desired, keys);
     for (const [{ key, value }] of puts)
       if (value.length > valueBytesMax)
-        copy.losses.push(`key ${key} needs a higher kv_max_value_size in Consul`);
+        copy.losses.push(loss("large-keys", `key ${key} needs a higher kv_max_value_size in Consul`));
     const timed = desired.flatMap(({ key, lease }) => (lease ? key : []));
     if (timed.length > 0)
-      copy.losses.push(`${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`);
+      copy.losses.push(
+        loss("key-ttls", `${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`),
+      );
     const guarded = desired.flatMap(({ key, session }) => (session && !sessions.has(session) ? key : []));
     if (guarded.length > 0)
       copy.notes.push(
@@ -109,7 +123,7 @@ export class Returner {
     await copyEntries(kindsAfterSessions, options, copy);
     copy.differences.push(difference);
     for (const { kind } of copy.differences.filter(deletesAll))
-      copy.losses.push(`Heddle has no ${kind}, so Consul would lose every ${kind}`);
+      copy.losses.push(loss(`every ${kind}`, `Heddle has no ${kind}, so Consul would lose every ${kind}`));
     return copy;
   }
 

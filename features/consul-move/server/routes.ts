@@ -12,10 +12,12 @@ const answers = {
 const flag = (description: string) => z.boolean().default(false).describe(description);
 const choices = {
   dryRun: flag("Only report."),
-  force: flag(
-    "Accept what does not move, and the deletion of Heddle's copy after a doubtful answer of Consul.",
-  ),
+  accept: z.array(z.string()).default([]).describe("The names of the losses to accept."),
 };
+const chosen = (body: { dryRun: boolean; accept: string[] }) => ({
+  isDryRun: body.dryRun,
+  accepted: body.accept,
+});
 
 export function consulMoveOperations(
   load: () => Promise<Pick<SiteMove, "order" | "run">>,
@@ -57,26 +59,20 @@ export function consulMoveOperations(
         return json(call, await (await load()).order(query.node));
       },
     }),
-    command("import", "Copies Consul's data to Heddle.", z.strictObject(choices), (move, { dryRun, force }) =>
-      move.import({ isDryRun: dryRun, isForced: force }),
+    command("import", "Copies Consul's data to Heddle.", z.strictObject(choices), (move, body) =>
+      move.import(chosen(body)),
     ),
     command(
       "switch",
       "Makes Heddle the authority on all hosts together.",
       z.strictObject({ ...choices, back: flag("Make Consul the authority again.") }),
-      (move, { dryRun, force, back }) =>
-        move[back ? "switchBack" : "switchToHeddle"]({ isDryRun: dryRun, isForced: force }),
+      (move, body) => move[body.back ? "switchBack" : "switchToHeddle"](chosen(body)),
     ),
     command(
       "finish",
       "Ends the move: Heddle takes Consul's place on every host.",
-      z.strictObject({
-        dryRun: choices.dryRun,
-        withoutSwitch: flag("Take the last import as Consul's final state."),
-        force: flag("Accept an import that lacks something."),
-      }),
-      (move, { withoutSwitch, dryRun, force }) =>
-        move.finish(withoutSwitch, { isDryRun: dryRun, isForced: force }),
+      z.strictObject({ ...choices, withoutSwitch: flag("Take the last import as Consul's final state.") }),
+      (move, body) => move.finish(body.withoutSwitch, chosen(body)),
     ),
   ];
 }

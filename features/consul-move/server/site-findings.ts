@@ -1,15 +1,19 @@
 /** The obstacles and losses that concern the hosts and the site as a whole. */
 import * as z from "zod";
+import { sendRequest } from "../../../base/http/index.ts";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { declaredSetsIn, declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
-import type { Findings, HostReport, Stage } from "../messages.ts";
+import { consulMoveLimits } from "../limits.ts";
+import { type ConsulUnit, type Findings, type HostReport, loss, type Stage, via } from "../messages.ts";
 import { memberStatus, readMembers } from "./consul-members.ts";
 import type { Sides } from "./importer.ts";
 import { type Survey, withoutOption } from "./site-hosts.ts";
 import { siteLosses } from "./site-losses.ts";
 
 const copiedSections = ["keys", "queries", "services"];
+const withoutUnit =
+  "Consul has no systemd unit of its own; before the finish, stop it and keep it from starting, as by `docker rm -f`";
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
 export async function siteFindings(
@@ -18,13 +22,14 @@ export async function siteFindings(
   stage: Stage,
 ): Promise<Findings> {
   const members = await uncoveredMembers(consul, survey);
+  const onHosts = hostFindings(survey.reports, "survey");
   const others = [...survey.silent].filter(([node]) => !members.has(node));
   const obstacles = [
     ...members.values(),
     ...others.flatMap(([node, why]) =>
       why === withoutOption ? [] : `node ${node} could return on the wrong side: ${why}`,
     ),
-    ...ofHosts(survey, (host) => host.obstacles),
+    ...onHosts.obstacles,
     ...tenantObstacles(registry),
   ];
   if (stage === "beside") obstacles.push(...(await setsWithConsulsData(store)));
@@ -32,13 +37,18 @@ export async function siteFindings(
   const ofWayBack =
     withoutConsul.length > 0
       ? [
-          `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
+          loss(
+            "nodes-without-consul",
+            `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
+          ),
         ]
       : [];
   if (stage !== "beside" && (await read(consul, "/v1/event/list", z.array(z.unknown()).nullable()))?.length)
-    ofWayBack.push("watches of events would get Consul's earlier events again; stop their handlers first");
+    ofWayBack.push(
+      loss("events", "watches of events would get Consul's earlier events again; stop their handlers first"),
+    );
   const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
-  return { obstacles, losses: [...ofSite, ...ofHosts(survey, (host) => host.losses)] };
+  return { obstacles, losses: [...ofSite, ...onHosts.losses] };
 }
 
 /** Tenants also prevent an import, because a tenant would own the entries of Consul that have its prefix. */
@@ -58,33 +68,21 @@ export function tooLong(estimateMs: number, holdMs: number): string[] {
 }
 
 /** Returns the changes of the finish on the hosts, the reasons against it, and what the operator must know before it. */
-export function planFinish(survey: Survey) {
-  const byHand = ofHosts(survey, ({ unit, isConsulUp }) =>
-    isConsulUp && !unit
-      ? [
-          "Consul has no systemd unit of its own; before the finish, stop it and keep it from starting, as by `docker rm -f`",
-        ]
+export function planFinish({ reports, silent }: Survey) {
+  const byHand = ofHosts(reports, ({ survey }) => (survey?.isConsulUp && !survey.unit ? [withoutUnit] : []));
+  const down = [...silent].flatMap(([node, why]) => (why === withoutOption ? [] : `node ${node}: ${why}`));
+  const ofUnits = (textsOf: (unit: ConsulUnit) => string[]) =>
+    ofHosts(reports, ({ survey }) => survey?.unit && textsOf(survey.unit));
+  const warnings = ofUnits(({ name, dependants }) =>
+    dependants.length > 0
+      ? [`leave Consul to the finish, because stopping ${name} also stops ${someOf(dependants, 10)}`]
       : [],
   );
-  const silent = [...survey.silent].flatMap(([node, why]) =>
-    why === withoutOption ? [] : `node ${node}: ${why}`,
-  );
-  const warnings = ofHosts(survey, ({ unit }) =>
-    unit?.dependants.length
-      ? [
-          `leave Consul to the finish, because stopping ${unit.name} also stops ${someOf(unit.dependants, 10)}`,
-        ]
-      : [],
-  );
-  const changes = ofHosts(survey, ({ unit }) =>
-    unit
-      ? [
-          `kill Consul, and keep ${unit.name} active as a stand-in that starts after Heddle`,
-          ...unit.files.map((path) => `write ${path}`),
-        ]
-      : [],
-  );
-  return { changes, obstacles: [...byHand, ...silent], notes: [...byHand, ...warnings] };
+  const changes = ofUnits(({ name, files }) => [
+    `kill Consul, and keep ${name} active as a stand-in that starts after Heddle`,
+    ...files.map((path) => `write ${path}`),
+  ]);
+  return { changes, obstacles: [...byHand, ...down], notes: [...byHand, ...warnings] };
 }
 
 /** The servers restore the members of a set, which would replace the values that came from Consul. */
@@ -100,15 +98,51 @@ async function setsWithConsulsData(store: Sides["store"]): Promise<string[]> {
 
 /** Names a finding once, with all hosts that have it. */
 function ofHosts(
-  { reports }: Survey,
-  textsOf: (host: NonNullable<HostReport["survey"]>) => readonly string[],
+  reports: Survey["reports"],
+  textsOf: (report: HostReport) => readonly string[] | undefined,
 ): string[] {
-  const pairs = [...reports].flatMap(([node, { survey }]) =>
-    (survey ? textsOf(survey) : []).map((text) => ({ node, text })),
+  const pairs = [...reports].flatMap(([node, report]) =>
+    (textsOf(report) ?? []).map((text) => ({ node, text })),
   );
   return [...Map.groupBy(pairs, ({ text }) => text)].map(
     ([text, found]) => `on ${someOf(found.map(({ node }) => node))}: ${text}`,
   );
+}
+
+export function hostFindings(reports: Survey["reports"], part: "survey" | "comparison"): Findings {
+  const names = new Set(
+    reports.values().flatMap((report) => report[part]?.losses.map(({ name }) => name) ?? []),
+  );
+  const losses = [...names].flatMap((name) =>
+    ofHosts(reports, (report) =>
+      report[part]?.losses.flatMap((each) => (each.name === name ? each.text : [])),
+    ).map((text) => loss(name, text)),
+  );
+  return { obstacles: ofHosts(reports, (report) => report[part]?.obstacles), losses };
+}
+
+/** Asks the redirected hosts from this one, and returns an obstacle for each port at which Consul itself still answers. */
+export async function bypasses({ registry }: Sides, { reports }: Survey): Promise<string[]> {
+  const options = {
+    path: "/v1/status/peers",
+    agent: false,
+    rejectUnauthorized: false,
+    timeoutMs: consulMoveLimits.probeTimeoutMs,
+  };
+  const asked = [...reports].flatMap(([node, { survey }]) =>
+    (survey?.ports ?? []).map(async ({ protocol, port }) => {
+      const response = await sendRequest({
+        ...options,
+        protocol,
+        port,
+        host: registry.node(node)?.address,
+      }).catch(() => undefined);
+      response?.destroy();
+      if (response?.statusCode !== 200 || response.headers.via?.includes(via)) return [];
+      return `on ${node}: other machines reach Consul at port ${port} past the redirect; remove the NAT rule or proxy for that port`;
+    }),
+  );
+  return (await Promise.all(asked)).flat();
 }
 
 /** Returns an obstacle for each member of Consul whose clients would not take part in a switch, by the name of its node. */

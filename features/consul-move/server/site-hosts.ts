@@ -41,7 +41,7 @@ export class SiteHosts {
       nodes.map(({ name }) => name),
       (name) => (registry.isLive(name) ? "live" : "down"),
     );
-    const { reports, silent } = await this.#ask(live, { wants: "survey" });
+    const { reports, silent } = await this.ask(live, { wants: "survey" });
     const outdated = [...silent].flatMap(([node, reason]) => (reason === otherRelease ? node : []));
     if (outdated.length > 0)
       throw new FabricError("MOVE_REFUSED", `move from Consul: another release runs on ${someOf(outdated)}`, {
@@ -59,7 +59,7 @@ export class SiteHosts {
     const pending = new Map(nodes.map((node) => [node, "it does not answer in time"]));
     const askAll = async () => {
       while (pending.size > 0 && clock.monotonicMs() < untilMs) {
-        const { reports, silent } = await this.#ask([...pending.keys()], {});
+        const { reports, silent } = await this.ask([...pending.keys()], {});
         for (const [node, reason] of silent) pending.set(node, reason);
         for (const [node, report] of reports) {
           const why = report.round === round ? report.pending : "it has not read its order";
@@ -76,7 +76,7 @@ export class SiteHosts {
     throw new FabricError("MOVE_ABORTED", `node ${first[0]} has not confirmed (${first[1]})${others}`);
   }
 
-  async #ask(nodes: readonly string[], question: Question): Promise<Survey> {
+  async ask(nodes: readonly string[], question: Question): Promise<Survey> {
     const reports = new Map<string, HostReport>();
     const silent = new Map<string, string>();
     for (const [node, reply] of await this.#options.ask(

@@ -15,7 +15,7 @@ import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
 import { HiddenDelays } from "./hidden-delays.ts";
 import { LeftConsul } from "./left-consul.ts";
-import { MoveCommand } from "./move-command.ts";
+import { changedKeys, MoveCommand } from "./move-command.ts";
 import { endOf, isUnderWay, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
 import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
 import { fenced } from "./write-fence.ts";
@@ -121,9 +121,7 @@ export class SiteMove {
     const stored = await readMove(this.#options.store);
     const { stage, importedIndex = index, incomplete } = stored.record;
     if (stored.isBusy || stage !== "beside" || incomplete || index <= importedIndex) return;
-    await writeMove(this.#options.store, stored, {
-      incomplete: "Consul's keys have changed since; repeat `heddle consul import`",
-    });
+    await writeMove(this.#options.store, stored, { incomplete: changedKeys });
   }
 
   async #watchConsul(): Promise<void> {

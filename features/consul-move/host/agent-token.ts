@@ -1,5 +1,5 @@
 /**
- * The token that this host's Consul agent uses only for DNS (`acl.tokens.dns`, since 1.17). No route shows it, so it comes from
+ * The tokens of this host's Consul agent, such as the one for DNS (`acl.tokens.dns`, since 1.17). No route shows them, so they come from
  * Consul's files: a persisted token wins, and then the last configuration file that has one.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -10,7 +10,8 @@ const fileBytesMax = 1024 * 1024;
 const depthMax = 32;
 
 /** @param persistedIn Consul's data directory, if it persists tokens. Returns undefined if no readable file has a token. */
-export function readDnsToken(
+export function readAgentToken(
+  kind: "dns" | "agent_recovery" | "agent_master",
   configDir: string | undefined,
   persistedIn: string | undefined,
 ): string | undefined {
@@ -18,8 +19,8 @@ export function readDnsToken(
     configDir === undefined ? [] : readdirSync(configDir).filter((name) => /\.(?:hcl|json)$/.test(name));
   const configured = names
     .sort()
-    .flatMap((name) => valuesIn(join(configDir ?? "", name), ["acl", "tokens", "dns"]));
-  const persisted = persistedIn === undefined ? [] : valuesIn(join(persistedIn, "acl-tokens.json"), ["dns"]);
+    .flatMap((name) => valuesIn(join(configDir ?? "", name), ["acl", "tokens", kind]));
+  const persisted = persistedIn === undefined ? [] : valuesIn(join(persistedIn, "acl-tokens.json"), [kind]);
   const token = persisted.at(-1) || configured.at(-1);
   return typeof token === "string" && /^[\x21-\x7e]{1,128}$/.test(token) ? token : undefined;
 }

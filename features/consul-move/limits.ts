@@ -16,6 +16,8 @@ export const consulMoveLimits = {
   commandLeaseMs: 5000,
   /** Time for which a redirect waits for a pause on an older connection, before it resets that connection. */
   quietWaitMs: 3000,
+  /** Time after the way back in which a holder that has lost its session can still release its lock. */
+  releaseWaitMs: 6000,
   /** Time after a switch in which a blocking query may have an index of the other side, and then waits only a second. */
   foreignIndexMs: 11 * 60_000,
   /** Maximum number of indexes that an agent remembers for that purpose. */

@@ -24,6 +24,9 @@ export const refusedHeader = "X-Heddle-Consul-Move";
 /** The header `Via` of a response that an agent has passed on from Consul. */
 export const via = "1.1 heddle";
 
+/** Returns the name of the session that holds a lock in Consul in place of a session of Heddle. */
+export const guardName = (session: string) => `Heddle's guard for ${session}`;
+
 export const orderShape = z.object({
   stage: stageShape,
   round: z.int().describe("Grows with each change. It is 0 before the first import."),

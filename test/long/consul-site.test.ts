@@ -53,7 +53,7 @@ listen web
 backend steady
   server-template steady 1 _steady._tcp.service.consul resolvers consul resolve-prefer ipv4 init-addr none
 `;
-/** A lock whose session cannot return to Consul is free after twice its TTL and its lock delay. */
+/** A lock whose session cannot return to Consul is free after twice its TTL and its lock delay, unless its holder releases it. */
 const patiently = { timeout: 120_000, interval: 500 };
 
 let site: ConsulSite;

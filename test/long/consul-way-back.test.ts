@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { ConsulSite } from "../lab/consul-site.ts";
+import { ConsulSite, consulProgram } from "../lab/consul-site.ts";
 
 const patiently = { timeout: 30_000, interval: 250 };
 /** This source address passes the redirect. */
@@ -80,6 +80,39 @@ test("a secondary datacenter leaves the ACLs of its federation alone", async () 
   const write = async ({ SecretID }: { SecretID: string }) =>
     (await site.http(west, "PUT /v1/kv/a", { token: SecretID })).status;
   expect([await write(revoked), await write(created)]).toEqual([403, 200]);
+});
+
+test("after the way back, replaced services are gone, and a released lock can be taken at once", async () => {
+  let job = { AccessorID: "", SecretID: "" };
+  const register = (ID: string, token: string) =>
+    site.ask(site.host("s1"), "PUT /v1/agent/service/register", { ID, Name: "web" }, { token });
+  const s1 = await switched({}, async () => {
+    job = await site.ask(site.host("s1"), "PUT /v1/acl/token", {
+      ServiceIdentities: [{ ServiceName: "web" }],
+    });
+    await register("first", job.SecretID);
+  });
+  await site.ask(s1, "PUT /v1/agent/service/deregister/first");
+  await site.ask(s1, `DELETE /v1/acl/token/${job.AccessorID}`);
+  await register("second", site.tokens.management);
+  const session = async () => (await site.ask(s1, "PUT /v1/session/create", { TTL: "1m" })).ID;
+  const holder = await session();
+  const other = await session();
+  await site.ask(s1, `PUT /v1/kv/kept?acquire=${holder}`);
+  const command = s1.start([consulProgram(), "lock", "-shell=false", "jobs", "sleep", "900"]);
+  await waitFor("the lock", async () => (await site.ask(s1, "GET /v1/kv/jobs/.lock"))[0].Session);
+  for (const key of ["a//b", "c%20"])
+    await site.ask(s1, `PUT /v1/kv/${key}`, "1", { curl: ["--path-as-is"] });
+
+  const returning = site.move("switch --back --accept key-names");
+  await command.ended;
+  expect(await site.ask(s1, `PUT /v1/kv/kept?release=${other}`)).toBe(false);
+  const { losses } = await returning;
+  const acquire = async (key: string) => site.ask(s1, `PUT /v1/kv/${key}?acquire=${await session()}`);
+  expect.soft([await acquire("jobs/.lock"), await acquire("kept")]).toEqual([true, false]);
+  expect.soft(await site.ask(s1, "GET /v1/catalog/service/web")).toMatchObject([{ ServiceID: "second" }]);
+  expect.soft(await site.ask(s1, "GET /v1/kv/?keys")).toEqual(["color", "jobs/.lock", "kept"]);
+  expect(losses).toEqual([{ name: "key-names", text: expect.stringContaining('"a//b"') }]);
 });
 
 test("a snapshot from before the import does not empty Consul", async () => {

@@ -279,7 +279,14 @@ export class HostMove {
     const plan =
       direction === "import"
         ? planImport(found, registrations, copied)
-        : planReturn(consul(), found, registrations, copied, await withRevokedToken(consul(), found));
+        : planReturn(
+            consul(),
+            settings.node,
+            found,
+            registrations,
+            copied,
+            await withRevokedToken(consul(), found),
+          );
     return { plan, found };
   }
 

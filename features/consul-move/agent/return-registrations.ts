@@ -27,6 +27,7 @@ import {
  */
 export function planReturn(
   api: ConsulApi,
+  node: string,
   consul: ConsulRegistrations,
   { state }: OwnRegistrations,
   earlier: readonly string[],
@@ -40,6 +41,10 @@ export function planReturn(
       isFabricError(error) && error.details["status"] === 403 ? put() : Promise.reject(error);
     plan.steps.push({ subject, run: () => put(consul.stored.get(subject) || undefined).catch(orOwnToken) });
   };
+  // Registrator's services are not copies, and the proxies of the mesh never moved.
+  const ofApi = consul.stored
+    .keys()
+    .filter((each) => consul.services.get(each.replace(/^service /, ""))?.kind === "");
   const checksOf = Map.groupBy(state.checks(), ({ record }) => record.serviceId);
 
   /** Returns the checks that Consul lacks or has in another form. */
@@ -59,7 +64,7 @@ export function planReturn(
     }
   };
 
-  for (const subject of earlier.toSorted()) {
+  for (const subject of [...new Set([...earlier, ...ofApi])].sort()) {
     const [kind, id] = splitSubject(subject);
     const isLeft =
       kind === "check"
@@ -68,6 +73,9 @@ export function planReturn(
     if (!isLeft) continue;
     (kind === "check" ? checks : services).delete.push(id);
     step(subject, `${kind}/deregister/${encodeURIComponent(id)}`);
+    // The agent would remove the entry from the catalog with the token of its registration, which a job loses at its end.
+    const entry = { Node: node, [kind === "check" ? "CheckID" : "ServiceID"]: id };
+    plan.steps.push({ subject, run: () => write(api, "PUT", "/v1/catalog/deregister", entry) });
   }
   registerChecks(changedChecks(""));
   for (const service of state.services().filter((each) => !isInternal(each))) {

@@ -207,6 +207,7 @@ export class MoveCommand {
     });
     // A client of a node without Consul must not go on seeing itself as a holder. The next import repeats this.
     await new Importer(this.#sides).endSessions().catch(() => undefined);
+    if (returner.hasGuards) await this.#clock.sleep(consulMoveLimits.releaseWaitMs);
     return outcome;
   }
 

@@ -2,13 +2,14 @@
  * Copies Heddle's data back to Consul.
  *
  * Consul cannot create a session with a given ID. A holder keeps its lock only if Consul still has its session. Any other held key
- * goes to a guard: a session like the holder's that nobody renews. The key thus becomes free as if the holder had vanished.
+ * goes to a guard: a session like the holder's that nobody renews. The key thus becomes free as if the holder had vanished,
+ * unless the holder releases it while the hosts are still redirected.
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import { type KvRecord, registryLimits, type SessionEntry } from "../../../registry/index.ts";
 import { assertWhole, write } from "../consul-api.ts";
-import { loss } from "../messages.ts";
+import { guardName, loss } from "../messages.ts";
 import { compareKeys, type KeyChanges } from "./compare-keys.ts";
 import { type ConsulKey, delayedKeys, readAllKeys, readSessions, txnOperationsMax } from "./consul-keys.ts";
 import {
@@ -31,6 +32,9 @@ const txnBytesMax = 300 * 1024;
 /** Consul's default limit of a value. */
 const valueBytesMax = 512 * 1024;
 
+/** Consul cleans the path of a request, and its newer releases refuse a space at either end. */
+const oddName = /^[\s/]|\s$|\/\/|(?:^|\/)\.\.?(?:\/|$)/;
+
 /** `bulk` copies all but the locked keys while clients still write. `final` needs the hold. */
 export type ReturnStep = "dry run" | "bulk" | "final";
 
@@ -38,6 +42,8 @@ export class Returner {
   readonly #sides: Sides;
   readonly #from: Side;
   readonly #to: Side;
+  /** True once a guard holds a key. */
+  hasGuards = false;
 
   constructor(sides: Sides) {
     this.#sides = sides;
@@ -98,7 +104,15 @@ export class Returner {
       copy.notes.push(
         `Consul cannot log out the tokens of these logins, so delete them when their jobs end: ${ofLogins.join(", ")}.`,
       );
-    const desired = registry.kvList("");
+    const known = new Set(keys.map(({ key }) => key));
+    const { desired = [], odd = [] } = Object.groupBy(registry.kvList(""), ({ key }) =>
+      oddName.test(key) && !known.has(key) ? "odd" : "desired",
+    );
+    const oddNames = someOf(odd.map(({ key }) => JSON.stringify(key)));
+    if (odd.length > 0)
+      copy.losses.push(
+        loss("key-names", `Consul's API cannot address ${oddNames}, so rename or lose these keys`),
+      );
     const { puts, deletes, difference } = compareKeys(desired, keys);
     for (const [{ key, value }] of puts)
       if (value.length > valueBytesMax)
@@ -119,7 +133,7 @@ export class Returner {
         puts.filter((pair) => pair.every(isFree)),
         deletes.filter(isFree),
       );
-    if (step === "final") await this.#writeWithLocks(keys, sessions);
+    if (step === "final") await this.#writeWithLocks(desired, keys, sessions);
     await copyEntries(kindsAfterSessions, options, copy);
     copy.differences.push(difference);
     for (const { kind } of copy.differences.filter(deletesAll))
@@ -128,13 +142,14 @@ export class Returner {
   }
 
   async #writeWithLocks(
+    entries: readonly KvRecord[],
     existing: readonly ConsulKey[],
     sessions: ReadonlyMap<string, unknown>,
   ): Promise<void> {
     const { consul, registry } = this.#sides;
-    const entries = registry.kvList("");
     const holders = new Map<string, string>();
     await inParallel([...new Set(entries.flatMap(({ session }) => session ?? []))], async (id) => {
+      this.hasGuards ||= !sessions.has(id);
       holders.set(id, sessions.has(id) ? id : await this.#createGuard(registry.session(id)));
     });
     const desired = entries.map((entry) => {
@@ -152,7 +167,7 @@ export class Returner {
   /** A session takes each delayed key and ends at once, which starts the rest of the delay in Consul. */
   async #continueDelays(): Promise<void> {
     const { consul, registry } = this.#sides;
-    const delays = registry.lockDelays();
+    const delays = new Map([...registry.lockDelays()].filter(([key]) => !oddName.test(key)));
     for (const key of await delayedKeys(consul, [...delays.keys()])) delays.delete(key);
     await inParallel([...delays], async ([key, lockDelayMs]) => {
       const entry = registry.kv(key);
@@ -165,9 +180,14 @@ export class Returner {
     });
   }
 
-  async #createGuard({ name, behavior, lockDelayMs = 0, ttl }: Partial<SessionEntry> = {}): Promise<string> {
+  async #createGuard({
+    id = "a lock delay",
+    behavior,
+    lockDelayMs = 0,
+    ttl,
+  }: Partial<SessionEntry> = {}): Promise<string> {
     const { text } = await write(this.#sides.consul, "PUT", "/v1/session/create", {
-      Name: `Heddle's guard${name ? ` for ${name}` : ""}`,
+      Name: guardName(id),
       Behavior: behavior,
       LockDelay: `${Math.max(1, Math.ceil(lockDelayMs))}ms`,
       TTL: ttl || `${registryLimits.sessionTtlMinMs}ms`,

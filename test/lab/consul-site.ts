@@ -150,7 +150,11 @@ export class ConsulSite {
   launchHeddle(host: Host, ...further: readonly string[]): Background {
     const options = ["--beside-consul", "--services-dir", this.configDir(host), ...further];
     if (this.servers.includes(host)) return this.fabric.launch(host, ...options);
-    const agent = launchAgent(host, { servers: this.servers, options: ["--no-docker", ...options] });
+    const agent = launchAgent(host, {
+      servers: this.servers,
+      program: this.fabric.programs.get(host),
+      options: ["--no-docker", ...options],
+    });
     this.#agents.set(host, agent);
     return agent;
   }

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { ConsulSite, consulProgram } from "../lab/consul-site.ts";
+import type { Host } from "../lab/host.ts";
+import { previous, programOf } from "../lab/releases.ts";
 
 const patiently = { timeout: 30_000, interval: 250 };
 /** This source address passes the redirect. */
@@ -165,6 +167,40 @@ test("a finish without a switch needs a current import, also after a restart", a
   await site.move("finish --without-switch");
   expect(await site.answering(s1)).toBe("Heddle");
   expect(await site.http(s1, "GET /v1/kv/color?raw")).toEqual({ status: 200, text: "red" });
+});
+
+test("an upgrade ends the lasting redirect of the previous release, and no command runs on two releases", async () => {
+  site = await ConsulSite.open({ hosts: ["s1", "c1"], acl: "off" });
+  const s1 = site.host("s1");
+  const c1 = site.host("c1");
+  const program = programOf(previous);
+  const earlier = (line: string) =>
+    s1.runAsync([program, "consul", ...line.split(" "), "--run-dir", s1.runDir]);
+  const install = async (host: Host, isPrevious = false) => {
+    await site.heddle(host).stop();
+    if (isPrevious) site.fabric.programs.set(host, program);
+    else site.fabric.programs.delete(host);
+    await site.restartHeddle(host);
+    await site.whole();
+  };
+  const redirected = () => site.hosts.filter((host) => site.isRedirected(host)).length;
+  for (const host of site.hosts) site.fabric.programs.set(host, program);
+  await site.startHeddle();
+  for (const line of ["import", "redirect"]) expect(await earlier(line)).toMatchObject({ status: 0 });
+  expect(redirected()).toBe(2);
+  await install(s1);
+  await expect.poll(redirected, patiently).toBe(0);
+  expect((await site.tryMove("switch")).stderr).toContain("another release runs on c1");
+
+  await install(s1, true);
+  expect(await earlier("switch")).toMatchObject({ status: 0 });
+  await site.ask(c1, "PUT /v1/kv/color", "red");
+  await install(c1);
+  expect((await earlier("switch --back")).stderr).toContain("server runs 0.10.0");
+  expect([await site.answering(c1), site.dig(c1, "c1.node.heddle")]).toEqual(["Heddle", [c1.address]]);
+  await install(s1);
+  await site.move("switch --back");
+  expect([redirected(), (await site.http(c1, "GET /v1/kv/color?raw")).text]).toEqual([0, "red"]);
 });
 
 test("a change of Consul's settings does not block the way back", async () => {

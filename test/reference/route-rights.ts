@@ -93,6 +93,7 @@ const rows = `
 /v1/event/fire/* | PUT | event:write | - | no no no yes
 /v1/event/fire/_rexec | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/event/list | GET | - | event:read | empty empty empty yes
+/v1/exported-services | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/health/checks/* | GET | - | node:read service:read | empty yes yes yes
 /v1/health/connect/* | GET | - | node:read service:read | empty yes yes yes
 /v1/health/ingress/* | GET PUT POST DELETE | - | - | 501 501 501 501
@@ -201,6 +202,7 @@ const rows = `
 /v1/heddle/watch/services | GET | - | node:read service:read | empty part yes yes
 /v1/heddle/watch/services/* | GET | - | node:read service:read | empty yes yes yes
 /v1/hosts/* | GET | operator:read | - | no no yes no
+/v1/imported-services | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/internal/* | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/kv | GET | - | key:read | empty part empty yes
 /v1/kv | PUT | - | - | 400 400 400 400

@@ -79,12 +79,18 @@ export function noDifference(kind: string): Difference {
 export const questionKind = "consul-move";
 export const plainKey = /^[\w-]+(?:[./][\w-]+)*$/;
 
+const portsShape = z.array(z.object({ protocol: z.enum(["dns", "http", "https"]), port: z.int() })).max(64);
+/** For each question of a comparison, whether it has got an answer. */
+const answersShape = z.record(z.string(), z.boolean());
+
 /** A question carries no order, because any node may ask. It only makes the agent read its order at once. */
 export const questionShape = z.object({
   kind: z.literal(questionKind),
   /** Release 0.10.0 requires this field, and only its servers set it. */
   isSurvey: z.boolean(),
-  wants: z.enum(["survey", "comparison"]).optional(),
+  wants: z.enum(["survey", "comparison", "next"]).optional(),
+  /** The ports at which to ask the next host. */
+  ports: portsShape.optional(),
   /** A key of Heddle's copy for the comparison, with its index in Consul. */
   key: z.object({ name: z.string().regex(plainKey), index: z.number() }).optional(),
 });
@@ -100,13 +106,14 @@ export const hostReportShape = z.strictObject({
   round: z.int(),
   /** Absent once the host has carried out the order of that round. */
   pending: z.string().optional(),
-  comparison: findingsShape.optional(),
+  comparison: findingsShape.extend({ answers: answersShape }).optional(),
+  /** `direct` has the ports at which Consul itself has answered. */
+  ofNext: z.object({ node: z.string(), answers: answersShape, direct: z.array(z.int()) }).optional(),
   survey: findingsShape
     .extend({
       isConsulUp: z.boolean(),
       unit: unitShape.optional(),
-      /** The ports of Consul's API. */
-      ports: z.array(z.object({ protocol: z.enum(["http:", "https:"]), port: z.int() })),
+      ports: portsShape,
       /** The host's DNS may read every service and node. */
       resolvesAll: z.boolean().optional(),
       differences: z.array(differenceShape),

@@ -170,6 +170,41 @@ test("an aborted switch leaves no host redirected, and Consul answers all names 
   expect(holder.running).toBe(true);
 });
 
+test("another machine asks each host too, and a closed port is no difference", async () => {
+  const nft = (host: Host, rule: string) => host.run(["nft", `add table ip afar { chain in { ${rule} }; }`]);
+  const dryRun = async () => JSON.parse((await site.tryMove("switch --dry-run --json")).stdout);
+  // The comparison must not wait for an import of this token.
+  await site.ask(s1, "PUT /v1/acl/token", {});
+  const program = `http.createServer((_, r) => r.end("[{}]".replace("{}", JSON.stringify({ ModifyIndex: +process.argv[1] })))).listen(8400);
+    const dns = dgram.createSocket("udp4", (query, from) => dns.send(query.fill(0x81, 2, 3), from.port, from.address)).bind(8400)`;
+  const [{ ModifyIndex }] = await site.ask(s1, "GET /v1/kv/app/color");
+  const other = s1.start([process.execPath, "-e", program, String(ModifyIndex)]);
+  await waitFor("the other program", () =>
+    site.ask(s1, "GET /", undefined, { origin: "http://127.0.0.1:8400" }),
+  );
+  nft(
+    s1,
+    "type nat hook prerouting priority -100; tcp dport 8500 redirect to :8400; udp dport 8600 redirect to :8400;",
+  );
+  const { obstacles } = await dryRun();
+  for (const text of [
+    "no answer for s1.node.consul",
+    "no answer for web.service.consul",
+    "an answer for /v1/kv/app/color without a token",
+    "an answer for /v1/agent/self without a token",
+  ])
+    expect(obstacles).toContainEqual(expect.stringContaining(`on s1: other machines get ${text}`));
+  s1.run(["nft", "delete table ip afar"]);
+  await other.killHard();
+
+  const closes = (ports: string) =>
+    `type filter hook input priority 0; ip saddr != 127.0.0.0/8 meta l4proto { tcp, udp } th dport { ${ports} } drop;`;
+  nft(s1, closes("8500, 8600"));
+  nft(c1, closes("18500, 18600"));
+  expect(await dryRun()).toMatchObject({ obstacles: [], losses: [] });
+  for (const host of site.hosts) host.run(["nft", "delete table ip afar"]);
+});
+
 test("a way to Consul that the redirect misses stops the switch", async () => {
   expect(await site.move("import")).toMatchObject({ obstacles: [] });
   const { obstacles, losses, notes } = await site.move("switch --dry-run");

@@ -121,7 +121,7 @@ const staysOnHeddle: Interlude = async (machine, reboot) => {
   expect(host1.sh("heddle consul switch --back --dry-run")).toMatch(
     /also stops BindsTo.*PartOf.*Requires.*Requisite/,
   );
-  expect(refusalOf(host1, "heddle consul finish")).toMatch(/kill Consul.*CLI_NOT_CONFIRMED/s);
+  expect(refusalOf(host1, "heddle consul finish")).toMatch(/kill Consul.*must reload it.*CLI_NOT_CONFIRMED/s);
   beforeFinish = { units: servers.map(unitsOf), files: unitFiles(host3) };
   expect(beforeFinish.units.join()).not.toMatch(/ActiveState=(?!active)/);
 };
@@ -156,6 +156,11 @@ const hasConsulsPlace: Interlude = async (machine, reboot) => {
   host3.sh("rm /var/lib/heddle/consul/progress.json; systemctl start heddle");
   await waitFor("Heddle to take Consul's place again", () => answering(host3) === "Heddle", settleMs);
   expect(runsConsul(host3)).toBe(false);
+
+  // This host has no Consul to return to.
+  host2.sh("heddle down --purge; systemctl start heddle");
+  await waitFor("Heddle on Consul's port", () => answering(host2) === "Heddle", settleMs);
+  expect(host2.sh("ss -Hltun")).not.toMatch(/:18[56]00\b/);
 };
 
 test(
@@ -211,6 +216,40 @@ test(
       }
     };
     return new Reader().follow([starts, { path, adapt: withOneClient }, purges]);
+  },
+  testMs,
+);
+
+test(
+  "the finish replaces a unit that starts Consul outside of itself, and a stopped one with another name",
+  () => {
+    const starts: Interlude = async (machine) => {
+      const [server, client] = [machine("host1"), machine("host2")];
+      await startConsulService([server], [client]);
+      // Like `docker run`, the unit's process only waits for one in a scope.
+      const line = "systemd-run --scope --uid=consul consul agent -config-dir=/etc/consul.d; exit 1";
+      server.write(
+        override,
+        `[Service]\nType=simple\nUser=\nGroup=\nRestart=always\nExecStart=\nExecStart=/bin/sh -c '${line}'\n`,
+      );
+      server.sh("systemctl stop consul; systemctl daemon-reload; systemctl start consul");
+      await waitFor("Consul", () => consul(server, "kv put color blue"), settleMs);
+      client.sh("cp /usr/lib/systemd/system/consul.service /etc/systemd/system/client.service");
+      client.sh("systemctl disable --now consul; systemctl enable --now client");
+      await waitFor("both hosts in DNS", () => addressesOfWeb(client).length === 2, settleMs);
+      startDependants(server);
+    };
+    const finishes: Interlude = async (machine) => {
+      const [server, client] = [machine("host1"), machine("host2")];
+      expect(server.sh("heddle consul switch")).toMatch(/on host1: .*also stops BindsTo/);
+      const units = unitsOf(server);
+      client.sh("systemctl stop client");
+      server.sh("heddle consul finish --yes");
+      await expectClean([server, client], /the move is finished/, "blue");
+      expect([runsConsul(server), unitsOf(server)]).toEqual([false, units]);
+      expect(unitFiles(client).match(/[^/]+(?=.d\/zz-heddle)/g)).toEqual(["client.service"]);
+    };
+    return new Reader().follow([starts, { path, adapt: withOneClient }, finishes]);
   },
   testMs,
 );

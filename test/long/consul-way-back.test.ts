@@ -2,7 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { waitFor } from "../lab/command.ts";
+import { testDirectory } from "../fixtures/directory.ts";
+import { run, waitFor } from "../lab/command.ts";
 import { ConsulSite, consulProgram } from "../lab/consul-site.ts";
 import type { Host } from "../lab/host.ts";
 import { previous, programOf } from "../lab/releases.ts";
@@ -26,7 +27,11 @@ async function switched(spec: Partial<Parameters<typeof ConsulSite.open>[0]>, pr
 }
 
 test("each setting that ends needs its name, and a difference between the answers stops the switch", async () => {
-  const consul = () => ({ advertise_addr_wan: "192.0.2.1", dns_config: { only_passing: true } });
+  const consul = () => ({
+    advertise_addr_wan: "192.0.2.1",
+    dns_config: { only_passing: true },
+    telemetry: { prometheus_retention_time: "1m" },
+  });
   site = await ConsulSite.open({ hosts: ["s1"], consul });
   const s1 = site.host("s1");
   const Check = { TTL: "1h", Status: "warning" };
@@ -36,21 +41,56 @@ test("each setting that ends needs its name, and a difference between the answer
   writeFileSync(tokenFile, "anonymous\n");
   await site.startHeddle(() => ["--acl-dns-token-file", tokenFile]);
   const names = (await site.move("import")).losses.map(({ name }) => name);
-  expect(names).toEqual(["AdvertiseAddrWAN", "DNSOnlyPassing", "recovery-token"]);
+  expect(names).toEqual([
+    "AdvertiseAddrWAN",
+    "DNSOnlyPassing",
+    expect.stringMatching(/^Telemetry.Prometheus/),
+    "recovery-token",
+  ]);
   expect((await site.tryMove("switch --accept DNSOnlyPassing")).stderr).toContain(
-    "--accept AdvertiseAddrWAN recovery-token",
+    `--accept AdvertiseAddrWAN ${names[2]} recovery-token`,
   );
 
   const line = `switch --accept ${names.join(" ")}`;
   const withoutNames = "only Consul has an answer for s1.node.consul";
   expect((await site.tryMove("switch --dry-run")).stdout).toContain(withoutNames);
   expect((await site.tryMove(`${line} s1.node.consul`)).stderr).toContain(withoutNames);
+  const finish = async () =>
+    (await site.tryMove(`finish --without-switch --accept ${names.join(" ")} obstacles`)).stderr;
+  expect(await finish()).toContain(withoutNames);
+  await site.stopConsul();
+  expect(await finish()).toContain(withoutNames);
+  site.startConsul(s1);
+  await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
+  await site.ask(s1, "PUT /v1/agent/check/warn/service:web");
   await site.heddle(s1).stop();
   await site.restartHeddle(s1);
   await site.whole();
   expect((await site.tryMove(line)).stderr).toContain("only Heddle has an answer for web.service.consul");
   expect(site.isRedirected(s1)).toBe(false);
   await site.move(`${line} web.service.consul`);
+});
+
+test("HTTPS that verifies its clients is compared with a client certificate, or is a loss", async () => {
+  const folder = testDirectory();
+  const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  const request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s1";
+  run([...request.split(" "), "-keyout", key, "-out", cert]);
+  const tls = { ca_file: cert, cert_file: cert, key_file: key, verify_incoming_https: true };
+  site = await ConsulSite.open({
+    hosts: ["s1"],
+    acl: "off",
+    consul: () => ({ ...tls, ports: { https: 8501 } }),
+  });
+  const s1 = site.host("s1");
+  await site.startHeddle();
+  await site.move("import");
+  expect(await site.move("switch --dry-run")).toMatchObject({ losses: [{ name: "unproved-https" }] });
+  await site.heddle(s1).stop();
+  s1.environment = { CONSUL_CLIENT_CERT: cert, CONSUL_CLIENT_KEY: key };
+  await site.restartHeddle(s1);
+  await site.whole();
+  expect(await site.move("switch --dry-run")).toMatchObject({ obstacles: [], losses: [] });
 });
 
 test("a secondary datacenter leaves the ACLs of its federation alone", async () => {
@@ -250,13 +290,20 @@ test("a setting that Consul has lost stays off after the finish", async () => {
   expect(await site.http(s1, "PUT /v1/agent/check/register", { body })).toMatchObject({ status: 400 });
 });
 
-test("the status names a host that starts only Consul after the switch", async () => {
+test("a host that starts only Consul after the switch stops the finish, and its writes are a loss", async () => {
   const s1 = await switched({ acl: "off" });
   const late = site.lab.addHost("late", 1);
   mkdirSync(site.configDir(late));
   site.startConsul(late);
   const summary = () => site.row(s1, "outdated consul")?.summary;
   await expect.poll(summary, patiently).toContain("Consul runs without Heddle on late");
+  expect((await site.tryMove("finish --dry-run")).stderr).toContain("member late takes no part");
   await site.ask(late, "PUT /v1/agent/leave");
   await expect.poll(summary, patiently).toBeUndefined();
+
+  await site.ask(s1, "PUT /v1/kv/stray", "1", inConsul);
+  await expect.poll(summary, patiently).toContain("written stray");
+  await site.stopConsul();
+  expect((await site.tryMove("finish")).stderr).toContain("--accept later-changes");
+  await site.move("finish --accept later-changes");
 });

@@ -17,11 +17,12 @@ export const rulesAtConsulStart = "/run/rules-at-consul-start";
 
 const unit = `[Unit]
 Description=Consul
-Wants=network-online.target
+Requires=network-online.target
 After=network-online.target
 ConditionFileNotEmpty=/etc/consul.d/consul.hcl
 
 [Service]
+Type=notify
 User=consul
 Group=consul
 ExecStartPre=+/bin/sh -c 'nft list ruleset >${rulesAtConsulStart} || true'

@@ -9,7 +9,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, messageOf } from "../../../base/errors/index.ts";
-import { parseHostPort } from "../../../daemon/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import { type ConsulSettings, readSettings } from "../host/consul-settings.ts";
 import { consulProcess, findUnit, replaceUnit } from "../host/consul-unit.ts";
@@ -18,7 +17,7 @@ import type { LocalConsul } from "../host/local-consul.ts";
 import type { MoveFiles, Progress } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, isAhead, isHeld, type Loss, loss, type Order, type Question } from "../messages.ts";
-import { compareSides } from "./compare-sides.ts";
+import { askNextHost, compareSides, listenersOf } from "./compare-sides.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
 import {
   type ConsulRegistrations,
@@ -122,7 +121,8 @@ export class HostMove {
     return this.#runner.close();
   }
 
-  async report({ wants, key }: Question): Promise<HostReport> {
+  async report(question: Question): Promise<HostReport> {
+    const { wants } = question;
     const { consul, settings, clock } = this.#options;
     this.#runner.request();
     await this.#runner.caughtUp();
@@ -133,7 +133,9 @@ export class HostMove {
       stage,
       round,
       pending,
-      comparison: wants === "comparison" ? await compareSides(consul(), settings, key, clock) : undefined,
+      comparison:
+        wants === "comparison" ? await compareSides(consul(), settings, question, clock) : undefined,
+      ofNext: wants === "next" ? await askNextHost(consul(), settings, question) : undefined,
       survey: wants === "survey" && stage !== "finished" ? await this.#survey() : undefined,
     };
   }
@@ -175,7 +177,8 @@ export class HostMove {
       await this.#joinLate(stage);
     if (round !== this.#progress.round) {
       this.#options.log.info({ stage, round }, "the move from Consul has a new order");
-      this.#enter({ ...this.#progress, stage, round }, holdMs);
+      this.#save({ stage, round });
+      this.#setGate(holdMs);
       await redirect.restore();
     }
     const isNew = this.#doneRound !== round;
@@ -212,12 +215,6 @@ export class HostMove {
     await this.#copy("import").catch(() => undefined);
   }
 
-  #enter(progress: Progress, holdMs: number): void {
-    this.#options.files.write("progress", progress);
-    this.#progress = progress;
-    this.#setGate(holdMs);
-  }
-
   #setGate(holdMs = 0): void {
     const { gate, redirect, clock } = this.#options;
     const { stage } = this.#progress;
@@ -244,16 +241,14 @@ export class HostMove {
 
   /** Returns the obstacles. */
   async #copy(direction: "import" | "return"): Promise<readonly string[]> {
-    const { files, clock } = this.#options;
+    const { clock } = this.#options;
     if (direction === "import") await this.#options.copyDefaultToken();
     // If this fails, the copy registers what Consul lacks.
     else if (this.#haveFilesChanged) await this.#options.consul().request("PUT", "/v1/agent/reload");
     const { plan } = await this.#plan(direction);
     const save = (subjects: readonly string[]) => {
       const digest = direction === "import" && { filesDigest: filesDigest(this.#options.registrations) };
-      const progress = { ...this.#progress, ...digest, copied: [...new Set(subjects)].sort() };
-      if (!isDeepStrictEqual(progress, this.#progress)) files.write("progress", progress);
-      this.#progress = progress;
+      this.#save({ ...digest, copied: [...new Set(subjects)].sort() });
     };
     // Recorded first, so that a kill leaves no copy that is never removed.
     save([...this.#progress.copied, ...plan.copied]);
@@ -294,18 +289,8 @@ export class HostMove {
     const { consul, settings, servicesDir, registrations, resolvesAll } = this.#options;
     const isImport = this.#progress.stage === "beside";
     const isConsulUp = await consul().isListening();
-    const ports = (["http", "https"] as const).flatMap((scheme) =>
-      settings.listeners[scheme].map((text) => ({
-        protocol: `${scheme}:` as const,
-        port: parseHostPort("", text).port,
-      })),
-    );
-    const state = {
-      isConsulUp,
-      ports,
-      unit: await findUnit(settings, isConsulUp),
-      resolvesAll: resolvesAll(),
-    };
+    const ports = listenersOf(settings).map(({ protocol, port }) => ({ protocol, port }));
+    const state = { isConsulUp, ports, unit: await this.#findUnit(isConsulUp), resolvesAll: resolvesAll() };
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());
@@ -329,6 +314,19 @@ export class HostMove {
     }
   }
 
+  /** Remembers the name, which a stopped Consul no longer shows. */
+  async #findUnit(isConsulUp: boolean) {
+    const unit = await findUnit(this.#options.settings, isConsulUp, this.#progress.unit);
+    if (unit) this.#save({ unit: unit.name });
+    return unit;
+  }
+
+  #save(change: Partial<Progress>): void {
+    const progress = { ...this.#progress, ...change };
+    if (!isDeepStrictEqual(progress, this.#progress)) this.#options.files.write("progress", progress);
+    this.#progress = progress;
+  }
+
   async #lostTokens(): Promise<Loss[]> {
     const { settings, hasConsulsDefaultToken } = this.#options;
     if (settings.acl === "off") return [];
@@ -342,10 +340,10 @@ export class HostMove {
   async #finish(): Promise<void> {
     const { files, settings, consul, clock, takePorts } = this.#options;
     if (existsSync(files.paths.finished)) return;
-    const unit = await findUnit(settings, await consul().isListening());
+    const unit = await this.#findUnit(await consul().isListening());
     if (unit) {
       files.write("unit", unit.name);
-      await replaceUnit(unit.name);
+      await replaceUnit(unit.name, settings);
       for (let tries = 0; tries < 20 && (await consul().isListening()); tries++) await clock.sleep(100);
     }
     await takePorts().catch((cause: unknown) => {

@@ -37,20 +37,24 @@ export const consulMovePart = agentPart({
     });
   },
   purge({ kernel, dataDir }) {
-    const { access, progress, redirect, finished } = movePaths(dataDir);
+    const paths = movePaths(dataDir);
+    const { access, progress, redirect } = paths;
     // After a switch the progress stays too, so that the next start does not take the clients from Consul again.
     const isBeside = existsSync(progress) && readFileSync(progress, "utf8").includes('"stage":"beside"');
-    const unit = replacedUnit(dataDir);
-    // The same holds without the mark of the finish, once the purge has brought Consul's unit back.
-    const ofFinish = unit ? [finished] : [];
+    // The settings stay, because the configuration may still name them.
+    const files = isFinished(dataDir) ? [] : [redirect, access, ...(isBeside ? [progress] : [])];
     return {
-      undo: async (isDryRun) => [
+      files,
+      async undo(isDryRun) {
         // At once, because the clients reach nothing until then.
-        ...(await removeTables(kernel, [declared.tables.redirect], isDryRun)),
-        ...(unit ? await (await import("../host/consul-unit.ts")).restoreUnit(unit, isDryRun) : []),
-      ],
-      // The settings stay, because the configuration may still name them.
-      files: isFinished(dataDir) ? ofFinish : [redirect, access, ...(isBeside ? [progress] : [])],
+        const steps = await removeTables(kernel, [declared.tables.redirect], isDryRun);
+        const unit = replacedUnit(dataDir);
+        if (!unit) return steps;
+        const { isInstalled, restoreUnit } = await import("../host/consul-unit.ts");
+        // The move stays finished, unless Consul can return.
+        if (isFinished(dataDir)) files.push(isInstalled(unit) ? paths.finished : paths.unit);
+        return [...steps, ...(await restoreUnit(unit, isDryRun))];
+      },
     };
   },
 });

@@ -72,33 +72,34 @@ export function consulProcess({ listeners }: ConsulSettings): number | undefined
   return another ? undefined : pid;
 }
 
-/** Returns the unit that runs Consul, or that would start a stopped one, if Heddle can replace it. @throws MOVE_REFUSED */
+/**
+ * Returns the unit that runs Consul, or that would start a stopped one, if Heddle can replace it.
+ * @param known counts if Consul is stopped, or runs outside of a unit of its own, as in a container that this unit starts
+ * @throws MOVE_REFUSED
+ */
 export async function findUnit(
   settings: ConsulSettings,
   isConsulUp: boolean,
+  known = "consul.service",
 ): Promise<ConsulUnit | undefined> {
   const isWritable = orUndefined(() => accessSync(folder, constants.W_OK) ?? true);
-  if (!isWritable || !existsSync("/run/systemd/system")) return undefined;
   const pid = consulProcess(settings);
+  if (!isWritable || !existsSync("/run/systemd/system") || (isConsulUp && !pid)) return undefined;
   const groups = orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, "utf8")) ?? "";
-  const found = isConsulUp ? /\/([^/\n]+\.service)(?:\/|$)/m.exec(groups)?.[1] : "consul.service";
-  if (!found) return undefined;
-  const stopping = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"];
-  const [name = "", state, mainPid, ...stopped] = await show(found, [
-    "Id",
-    "LoadState",
-    "MainPID",
-    ...stopping,
-  ]);
+  const around = /\/([^/\n]+\.service)(?:\/|$)/m.exec(groups)?.[1];
   // Consul may also be one of many processes in the unit of a supervisor.
-  if (state !== "loaded" || !(Number(mainPid) === pid || found.includes("consul"))) return undefined;
+  const isOwn = around && (around.includes("consul") || Number(await show(around, ["MainPID"])) === pid);
+  const stopping = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"];
+  const properties = ["Id", "LoadState", "ActiveState", ...stopping];
+  const [name = "", load, state, ...stopped] = await show(isOwn ? around : known, properties);
+  if (load !== "loaded" || (isConsulUp && !isOwn && state !== "active")) return undefined;
   const { copy, ...own } = pathsOf(name);
   const dependants = [...new Set(stopped.join(" ").split(" "))].filter(Boolean).sort();
   return { name, dependants, files: [...Object.values(own), ...(existsSync(copy) ? [] : [copy])] };
 }
 
 /** It can be repeated after a failure at any step. @throws MOVE_REFUSED, FILES_WRITE_FAILED */
-export async function replaceUnit(unit: string): Promise<void> {
+export async function replaceUnit(unit: string, settings: ConsulSettings): Promise<void> {
   const { dropIn, wanted, copy } = pathsOf(unit);
   const write = (path: string, text: string) => {
     makeDirectory(dirname(path), 0o755);
@@ -116,19 +117,31 @@ export async function replaceUnit(unit: string): Promise<void> {
     });
   // Any other signal could make Consul tell systemd that it stops. This fails if no process is left.
   await systemctl("kill", "--signal=KILL", "--", unit).catch(() => undefined);
+  // A container is outside of the unit that has started it.
+  const pid = consulProcess(settings);
+  if (pid) orUndefined(() => process.kill(pid, "SIGKILL"));
   await systemctl("start", "--no-block", "--", unit);
 }
 
 /** Returns the steps. The unit runs Consul again from its next start on. @throws MOVE_REFUSED */
 export async function restoreUnit(unit: string, isDryRun: boolean): Promise<string[]> {
-  const isOwn = (path: string) => orUndefined(() => readFileSync(path, "utf8").startsWith(mark));
-  const own = Object.values(pathsOf(unit)).filter(isOwn);
+  const own = Object.values(pathsOf(unit)).filter(hasMark);
   for (const path of isDryRun ? [] : own) {
     rmSync(path);
     if (dirname(path) !== folder) orUndefined(() => rmdirSync(dirname(path)));
   }
   if (own.length > 0 && !isDryRun && existsSync("/run/systemd/system")) await systemctl("daemon-reload");
   return own.map((path) => `rm ${path}`);
+}
+
+/** Returns false once Consul's own unit file is removed. */
+export function isInstalled(unit: string): boolean {
+  const roots = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"];
+  return roots.some((root) => hasMark(`${root}/systemd/system/${unit}`) === false);
+}
+
+function hasMark(path: string): boolean | undefined {
+  return orUndefined(() => readFileSync(path, "utf8").startsWith(mark));
 }
 
 async function show(unit: string, properties: readonly string[]): Promise<(string | undefined)[]> {

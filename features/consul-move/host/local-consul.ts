@@ -51,8 +51,8 @@ export class LocalConsul implements ConsulApi {
     this.#timeoutMs = timeoutMs;
     const isTls = new URL(url).protocol !== "http:";
     this.#certificate = {
-      ...(isTls && clientCert && { cert: readPem("CONSUL_CLIENT_CERT", clientCert, "certificate") }),
-      ...(isTls && clientKey && { key: readPem("CONSUL_CLIENT_KEY", clientKey, "key") }),
+      ...(clientCert && { cert: readPem("CONSUL_CLIENT_CERT", clientCert, "certificate") }),
+      ...(clientKey && { key: readPem("CONSUL_CLIENT_KEY", clientKey, "key") }),
     };
     this.#agent = connectionPool(isTls, { maxFreeSockets: 16, ...this.#certificate });
   }
@@ -68,7 +68,7 @@ export class LocalConsul implements ConsulApi {
     return this.#answerOf(await this.pass({ method, path, headers, body, signal }));
   }
 
-  /** Sends a GET to another listener of this host, from an ordinary address. @throws Node's errors, MOVE_CONSUL_UNREACHABLE */
+  /** Sends a GET to any listener, from an ordinary address. @throws Node's errors, MOVE_CONSUL_UNREACHABLE */
   async askAsClient(url: string, path: string, hasToken: boolean): Promise<Answer> {
     const headers = hasToken && this.#access.token ? { "X-Consul-Token": this.#access.token } : {};
     const own = { agent: false, rejectUnauthorized: false, timeoutMs: consulMoveLimits.probeTimeoutMs };

@@ -26,6 +26,8 @@ const progressShape = z.object({
   copied: z.array(z.string()),
   /** The digest of the definition files at the last copy from Consul. */
   filesDigest: z.string().optional(),
+  /** The systemd unit that last ran Consul. */
+  unit: z.string().optional(),
 });
 export type Progress = z.infer<typeof progressShape>;
 

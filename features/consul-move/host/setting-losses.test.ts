@@ -17,6 +17,15 @@ test.each<[fields: object, names: string[]]>([
     ["DisableRemoteExec", "RPCRateLimit", "DNSRecursors"],
   ],
   [{ Telemetry: { FilterDefault: true, StatsdAddr: "10.0.0.2:8125" } }, ["Telemetry.StatsdAddr"]],
+  [
+    { Telemetry: { PrometheusOpts: { Expiration: "0s", Name: "consul" }, PrometheusRetentionTime: "0s" } },
+    [],
+  ],
+  [{ Telemetry: { PrometheusOpts: { Expiration: "1m0s" } } }, ["Telemetry.PrometheusOpts"]],
+  [{ Telemetry: { PrometheusRetentionTime: "1m0s" } }, ["Telemetry.PrometheusRetentionTime"]],
+  [{ Cloud: { ClientSecret: "hidden", NodeID: "", NodeName: "s1", ResourceID: "", TLSConfig: null } }, []],
+  [{ Cloud: { NodeName: "s1", ResourceID: "organization/a" } }, ["Cloud.ResourceID"]],
+  [{ EnableAgentTLSForChecks: true, TLS: { EnableAgentTLSForChecks: true } }, ["EnableAgentTLSForChecks"]],
   [{ TLS: { HTTPS: { TLSMinVersion: "TLSv1_3" } } }, []],
   [
     { TLS: { HTTPS: { TLSMinVersion: "TLSv1_3" } }, HTTPSAddrs: ["tcp://[::]:8501"] },

@@ -6,7 +6,7 @@ import type { Json } from "../consul-api.ts";
 import { type Loss, loss } from "../messages.ts";
 
 /** Each of their fields is a setting. */
-const groups = /^(?:TLS|TLS\.HTTPS|Telemetry|ACLTokens|ACLResolverSettings)$/;
+const groups = /^(?:TLS|TLS\.HTTPS|Telemetry|Cloud|ACLTokens|ACLResolverSettings)$/;
 
 /** A pattern matches the end of a field's path. */
 const harmless = new RegExp(
@@ -15,10 +15,12 @@ const harmless = new RegExp(
     "Datacenter Node(Name|Meta) DataDir AdvertiseAddrLAN ClientAddrs (HTTPS?|DNS)(Addrs|Port) UnixSocket.* Services Checks",
     "ACL(sEnabled|DefaultPolicy|EnableKeyListPolicy) AllowWriteHTTPFrom HTTPBlockEndpoints Enable(Local|Remote)ScriptChecks",
     "Domain DNS(Domain|AltDomain|NodeTTL|ServiceTTL) CA(File|Path) CertFile VerifyIncoming.* (ACLEnableToken|Enable)Persistence",
-    // Heddle has its own web page and metrics, current reads, truncation, and a fair share of its connections per client.
-    "EnableUI UI.* Prometheus.* MetricsPrefix FilterDefault (Allowed|Blocked)Prefixes DisableHostname RetryFailedConfiguration",
+    // Heddle has its own web page, current reads, truncation, and a fair share of connections. Each sink of metrics is a loss.
+    "EnableUI UI.* MetricsPrefix FilterDefault (Allowed|Blocked)Prefixes DisableHostname RetryFailedConfiguration",
     "ACL(Policy|Role|Token|Disabled)TTL (DNS|HTTP)UseCache DNSCacheMaxAge Cache DiscoveryMaxStale UseStreamingBackend",
     "DNSEnableTruncate HTTPMaxConnsPerClient",
+    // The same setting also stands outside of its group.
+    "TLS\\.EnableAgentTLSForChecks",
     // site-losses.ts reports the mesh and other datacenters if they are in use.
     "Connect.* Expose.* .*XDS.* GRPC.* LocalProxy.* ConfigEntryBootstrap EnableCentralServiceConfig Peering.* Primary.*",
     "ACL(Datacenter|TokenReplication)",
@@ -62,6 +64,7 @@ const kept: Readonly<Record<string, IsKept>> = {
   HTTPSHandshakeTimeout: oneOf("5s"),
   KVMaxValueSize: oneOf(524_288),
   MaxQueryTime: oneOf("10m0s"),
+  PrometheusOpts: (value) => isEmpty(Object(value).Expiration),
   RPCRateLimit: oneOf(-1, Number.MAX_VALUE),
   SessionTTLMin: oneOf("0s", "10s"),
   TaggedAddresses: (value, config) =>
@@ -73,10 +76,13 @@ const kept: Readonly<Record<string, IsKept>> = {
   TxnMaxReqLen: oneOf(524_288),
 };
 
+const otherMetrics = "most of Heddle's metrics have other names, so change your alerts";
 const effects: Readonly<Record<string, string>> = {
   DNSOnlyPassing: "DNS also returns instances with a warning",
   DNSRecursors: "other machines get no outside names",
   KVMaxValueSize: "first set limits.kv-value-size",
+  PrometheusOpts: otherMetrics,
+  PrometheusRetentionTime: otherMetrics,
   TxnMaxReqLen: "first set limits.txn-size",
   Watches: "run each handler with `consul watch`",
 };

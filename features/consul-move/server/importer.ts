@@ -33,6 +33,7 @@ import { type EntryKind, kindsAfterSessions, kindsBeforeSessions, Side } from ".
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
 import type { HiddenDelays } from "./hidden-delays.ts";
 import { doubtsAbout } from "./import-doubts.ts";
+import type { LeftConsul } from "./left-consul.ts";
 import type { MoveRecord } from "./move-record.ts";
 
 export interface Sides {
@@ -43,6 +44,7 @@ export interface Sides {
   readonly acl: AclMode;
   readonly valueBytesMax: number | undefined;
   readonly delays: HiddenDelays;
+  readonly left: LeftConsul;
 }
 
 export interface Imported {

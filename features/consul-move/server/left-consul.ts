@@ -6,8 +6,8 @@
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
+import { memberStatus, readMembers } from "../consul-members.ts";
 import { markOf, readAllKeys, readKeysIndex, readSessions } from "./consul-keys.ts";
-import { memberStatus, readMembers } from "./consul-members.ts";
 import { inParallel } from "./copy-entries.ts";
 import type { KeysMark } from "./move-record.ts";
 

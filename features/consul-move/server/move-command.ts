@@ -20,11 +20,12 @@ import { outcomeOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
 import {
   bypasses,
-  hostFindings,
+  compareSite,
   planFinish,
   siteFindings,
   tenantObstacles,
   tooLong,
+  uncoveredMembers,
 } from "./site-findings.ts";
 import type { SiteHosts, Survey } from "./site-hosts.ts";
 
@@ -34,6 +35,7 @@ const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
 const repeatImport = "the last import was made for a switch; repeat `heddle consul import`";
 export const changedKeys = "Consul's keys have changed since the last import; repeat `heddle consul import`";
+const writtenPast = "Consul's keys have changed since the switch; `heddle status` names them";
 const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
@@ -94,36 +96,35 @@ export class MoveCommand {
     if (isDryRun) return this.#outcome(copy, ofSite);
     const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
     assertAccepted("import from Consul", [{ obstacles, losses: [...doubts] }], accepted);
-    const names = [...copy.losses, ...ofSite.losses].flatMap((each) =>
+    const unfinished = { obstacle: "the import was interrupted", incomplete: undefined };
+    const { copy: imported, keys } = await this.#import(importer, unfinished);
+    await this.#confirm(orderWaitMs).catch(() => undefined);
+    // A finish without a switch needs these findings if Consul is stopped by then.
+    const found = joined(ofSite, await this.#compare(keys));
+    const names = [...copy.losses, ...found.losses].flatMap((each) =>
       doubts.includes(each) ? [] : each.name,
     );
-    const lost = [...new Set(names), ...(ofSite.obstacles.length > 0 ? ["obstacles"] : [])];
-    const { copy: imported } = await this.#import(importer, { lost, incomplete: undefined });
-    await this.#confirm(orderWaitMs).catch(() => undefined);
-    return this.#outcome(imported, ofSite);
+    await this.#write({ round: this.#record.round, lost: [...new Set(names)], obstacle: found.obstacles[0] });
+    return this.#outcome(imported, found);
   }
 
   async switchToHeddle({ isDryRun, accepted }: Choices): Promise<Outcome> {
     if (this.#record.stage !== "beside") return this.#outcome(emptyCopy());
     const importer = new Importer(this.#sides);
     const { copy, keys, sessions } = await importer.check(this.#record);
-    const estimateMs = holdOverheadMs + (await this.#timeOf(() => importer.rehearse()));
+    const startMs = this.#clock.monotonicMs();
+    await importer.rehearse();
+    const estimateMs = holdOverheadMs + this.#clock.monotonicMs() - startMs;
     const holdMs = holdMsFor(sessions.values());
     const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
     if (isDryRun) {
-      const isBehind = copy.differences.some(
-        (each) => each.kind !== "key" && each.create.length + each.change.length + each.delete.length > 0,
-      );
-      if (isBehind || this.#record.importedIndex === undefined)
+      const isImported = this.#record.importedIndex !== undefined;
+      const compared = isImported ? await this.#compare(keys) : joined();
+      if (!isImported || compared.obstacles.length + compared.losses.length > 0)
         copy.notes.push(
-          "The answers of both sides were not compared; for that, first run `heddle consul import`.",
+          "Only the last import can be compared with Consul; `heddle consul import` renews it.",
         );
-      else {
-        const { obstacles, losses } = await this.#compare(keys);
-        copy.obstacles.push(...obstacles);
-        copy.losses.push(...losses);
-      }
-      return this.#outcome(copy, ofSite, estimateMs);
+      return this.#outcome(copy, joined(ofSite, compared), estimateMs);
     }
     assertAccepted("switch to Heddle", [copy, ofSite], accepted);
     if (this.#record.importedIndex === undefined)
@@ -140,7 +141,7 @@ export class MoveCommand {
         assertAccepted("compare both sides", [await this.#compare(keys)], accepted);
         await this.#write({ redirected: this.#nodes });
         await this.#confirm(orderWaitMs);
-        const missed = await bypasses(this.#sides, this.#survey);
+        const missed = await bypasses(this.#hosts, this.#survey);
         if (missed.length > 0) throw refused("redirect all clients", missed);
       },
       finish: async () => {
@@ -212,17 +213,13 @@ export class MoveCommand {
   }
 
   async finish(isWithoutSwitch: boolean, { isDryRun, accepted }: Choices): Promise<Outcome> {
-    const { stage, importedIndex, incomplete, lost = [] } = this.#record;
-    const { obstacles, changes } = planFinish(this.#survey);
+    const { stage, importedIndex } = this.#record;
     if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
-      obstacles.unshift(
+      throw refused("finish the move", [
         "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
-      );
-    const index = stage === "beside" ? await readKeysIndex(this.#sides.consul).catch(() => 0) : 0;
-    const outdated = index > (importedIndex ?? 0) ? changedKeys : incomplete;
-    const ofImport = lost.map((name) => loss(name, `the last import has listed ${name}`));
-    const losses =
-      stage === "beside" ? [...(outdated ? [loss("later-changes", outdated)] : []), ...ofImport] : [];
+      ]);
+    const { changes, ...plan } = planFinish(this.#survey);
+    const { obstacles, losses } = joined(await this.#leftBehind(), { ...plan, losses: [] });
     if (!isDryRun || obstacles.length > 0)
       assertAccepted("finish the move", [{ obstacles, losses }], accepted);
     const outcome = () => this.#outcome({ ...emptyCopy(), losses, notes: changes });
@@ -284,9 +281,35 @@ export class MoveCommand {
         lockIndex === 0 && modifyIndex <= importedIndex && plainKey.test(key),
     );
     const key = old && { name: old.key, index: old.modifyIndex };
-    const { reports, silent } = await this.#hosts.ask(this.#nodes, { wants: "comparison", key });
-    const { obstacles, losses } = hostFindings(reports, "comparison");
-    return { obstacles: [...[...silent].map(([node, why]) => `node ${node}: ${why}`), ...obstacles], losses };
+    return compareSite(this.#hosts, this.#survey, key);
+  }
+
+  /** Finds the clients and the data that would end with Consul. The operator may have stopped some of its agents, or all. */
+  async #leftBehind(): Promise<Findings> {
+    const { stage, importedIndex = 0, incomplete, lost = [], obstacle, left: mark } = this.#record;
+    const { consul, left } = this.#sides;
+    if (stage === "finished") return joined();
+    const members = await uncoveredMembers(consul, this.#survey, true).catch(() => undefined);
+    const obstacles = [...(members?.values() ?? [])];
+    if (stage !== "beside") {
+      if (mark) await left.examine(consul, mark).catch(() => undefined);
+      const isWritten = left.problems(mark).some(({ code }) => code === "consul-written-after-switch");
+      return { obstacles, losses: isWritten ? [loss("later-changes", writtenPast)] : [] };
+    }
+    const index = await readKeysIndex(consul).catch(() => 0);
+    const outdated = index > importedIndex ? changedKeys : incomplete;
+    const isWhole = index > 0 && this.#survey.reports.values().every(({ survey }) => survey?.isConsulUp);
+    if (!isWhole && obstacle) obstacles.push(`${obstacle}; then repeat \`heddle consul import\``);
+    const now = isWhole
+      ? joined(await this.#findings(), await this.#compare(await readAllKeys(consul)))
+      : joined();
+    const losses = lost
+      .filter((name) => !now.losses.some((each) => each.name === name))
+      .map((name) => loss(name, `the last import has listed ${name}`));
+    return joined(
+      { obstacles, losses: outdated ? [loss("later-changes", outdated), ...losses] : losses },
+      now,
+    );
   }
 
   async #switch(
@@ -366,12 +389,6 @@ export class MoveCommand {
     return this.#hosts.confirm(this.#nodes, this.#record.round, waitMs);
   }
 
-  async #timeOf(work: () => Promise<unknown>): Promise<number> {
-    const startMs = this.#clock.monotonicMs();
-    await work();
-    return this.#clock.monotonicMs() - startMs;
-  }
-
   async #findings(further: readonly string[] = []): Promise<Findings> {
     const { obstacles, losses } = await siteFindings(this.#sides, this.#survey, this.#record.stage);
     return { obstacles: [...obstacles, ...further], losses };
@@ -405,6 +422,13 @@ function holdMsFor(sessions: Iterable<Pick<SessionSpec, "ttlMs">>): number {
     (min, { ttlMs }) => Math.min(min, ttlMs / 2 || min),
     holdMaxMs,
   );
+}
+
+function joined(...all: readonly Findings[]): Findings {
+  return {
+    obstacles: [...new Set(all.flatMap((each) => each.obstacles))],
+    losses: all.flatMap((each) => each.losses),
+  };
 }
 
 function assertAccepted(action: string, all: readonly Findings[], accepted: readonly string[]): void {

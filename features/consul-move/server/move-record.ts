@@ -27,6 +27,8 @@ const recordShape = z.object({
   incomplete: z.string().optional(),
   /** The names of the losses that the last import has listed. */
   lost: z.array(z.string()).optional(),
+  /** The first obstacle that the last import has listed. */
+  obstacle: z.string().optional(),
   /** True if a snapshot was restored since the switch. */
   wasRestored: z.boolean().optional(),
   /** The highest index of a session that Consul had at the switch. */

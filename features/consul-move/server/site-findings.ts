@@ -1,19 +1,24 @@
 /** The obstacles and losses that concern the hosts and the site as a whole. */
 import * as z from "zod";
-import { sendRequest } from "../../../base/http/index.ts";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { declaredSetsIn, declaredSetsPrefix } from "../../../registry/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
-import { consulMoveLimits } from "../limits.ts";
-import { type ConsulUnit, type Findings, type HostReport, loss, type Stage, via } from "../messages.ts";
-import { memberStatus, readMembers } from "./consul-members.ts";
+import { memberStatus, readMembers } from "../consul-members.ts";
+import {
+  type ConsulUnit,
+  type Findings,
+  type HostReport,
+  loss,
+  type Question,
+  type Stage,
+} from "../messages.ts";
 import type { Sides } from "./importer.ts";
-import { type Survey, withoutOption } from "./site-hosts.ts";
+import { type SiteHosts, type Survey, withoutOption } from "./site-hosts.ts";
 import { siteLosses } from "./site-losses.ts";
 
 const copiedSections = ["keys", "queries", "services"];
 const withoutUnit =
-  "Consul has no systemd unit of its own; before the finish, stop it and keep it from starting, as by `docker rm -f`";
+  "Consul has no systemd unit that Heddle can replace; before the finish, stop it and keep it from starting, as by `docker rm -f`";
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
 export async function siteFindings(
@@ -80,6 +85,7 @@ export function planFinish({ reports, silent }: Survey) {
   );
   const changes = ofUnits(({ name, files }) => [
     `kill Consul, and keep ${name} active as a stand-in that starts after Heddle`,
+    `refuse a stop or restart of ${name} from then on, so configuration management must reload it instead`,
     ...files.map((path) => `write ${path}`),
   ]);
   return { changes, obstacles: [...byHand, ...down], notes: [...byHand, ...warnings] };
@@ -109,7 +115,7 @@ function ofHosts(
   );
 }
 
-export function hostFindings(reports: Survey["reports"], part: "survey" | "comparison"): Findings {
+function hostFindings(reports: Survey["reports"], part: "survey" | "comparison"): Findings {
   const names = new Set(
     reports.values().flatMap((report) => report[part]?.losses.map(({ name }) => name) ?? []),
   );
@@ -121,39 +127,62 @@ export function hostFindings(reports: Survey["reports"], part: "survey" | "compa
   return { obstacles: ofHosts(reports, (report) => report[part]?.obstacles), losses };
 }
 
-/** Asks the redirected hosts from this one, and returns an obstacle for each port at which Consul itself still answers. */
-export async function bypasses({ registry }: Sides, { reports }: Survey): Promise<string[]> {
-  const options = {
-    path: "/v1/status/peers",
-    agent: false,
-    rejectUnauthorized: false,
-    timeoutMs: consulMoveLimits.probeTimeoutMs,
-  };
-  const asked = [...reports].flatMap(([node, { survey }]) =>
-    (survey?.ports ?? []).map(async ({ protocol, port }) => {
-      const response = await sendRequest({
-        ...options,
-        protocol,
-        port,
-        host: registry.node(node)?.address,
-      }).catch(() => undefined);
-      response?.destroy();
-      if (response?.statusCode !== 200 || response.headers.via?.includes(via)) return [];
-      return `on ${node}: other machines reach Consul at port ${port} past the redirect; remove the NAT rule or proxy for that port`;
-    }),
+/** Lets each host ask both sides the same questions, and then the next host. A difference between hosts counts if it repeats. */
+export async function compareSite(
+  hosts: SiteHosts,
+  survey: Survey,
+  key: Question["key"],
+  isRepeated = false,
+): Promise<Findings> {
+  const { reports, silent } = await hosts.ask([...survey.reports.keys()], { wants: "comparison", key });
+  const { obstacles, losses } = hostFindings(reports, "comparison");
+  const fromAfar = await askNextHosts(hosts, survey, key, ({ node, answers }) =>
+    Object.entries(answers).flatMap(([id, hasAnswer]) =>
+      reports.get(node)?.comparison?.answers[id] === !hasAnswer
+        ? `other machines get ${hasAnswer ? "an" : "no"} answer for ${id}, unlike from Heddle`
+        : [],
+    ),
   );
-  return (await Promise.all(asked)).flat();
+  if (fromAfar.length > 0 && !isRepeated) return compareSite(hosts, survey, key, true);
+  return { obstacles: [...new Set([...reasonsOf(silent), ...obstacles, ...fromAfar])], losses };
 }
 
+/** Returns an obstacle for each port of a redirected host at which Consul itself still answers. */
+export function bypasses(hosts: SiteHosts, survey: Survey): Promise<string[]> {
+  return askNextHosts(hosts, survey, undefined, ({ direct }) =>
+    direct.map((port) => `other machines reach Consul at port ${port} past the redirect`),
+  );
+}
+
+async function askNextHosts(
+  hosts: SiteHosts,
+  survey: Survey,
+  key: Question["key"],
+  faultsOf: (ofNext: NonNullable<HostReport["ofNext"]>) => string[],
+): Promise<string[]> {
+  const all = [...survey.reports.values()].flatMap((report) => report.survey?.ports ?? []);
+  const ports = [...new Map(all.map((each) => [each.protocol + each.port, each])).values()];
+  const { reports, silent } = await hosts.ask([...survey.reports.keys()], { wants: "next", key, ports });
+  const fix = "remove the NAT rule or proxy for that port";
+  const found = [...reports.values()].flatMap(({ ofNext }) =>
+    ofNext ? faultsOf(ofNext).map((text) => `on ${ofNext.node}: ${text}; ${fix}`) : [],
+  );
+  return [...found, ...reasonsOf(silent)];
+}
+
+const reasonsOf = (silent: Survey["silent"]) => [...silent].map(([node, why]) => `node ${node}: ${why}`);
+
 /** Returns an obstacle for each member of Consul whose clients would not take part in a switch, by the name of its node. */
-async function uncoveredMembers(
+export async function uncoveredMembers(
   consul: ConsulApi,
   { reports, silent }: Survey,
+  mayBeStopped = false,
 ): Promise<Map<string, string>> {
   const obstacles = new Map<string, string>();
   for (const { Name, Status } of await readMembers(consul)) {
     const node = Name.toLowerCase();
-    if (Status === memberStatus.left || (Status === memberStatus.alive && reports.has(node))) continue;
+    if (Status === memberStatus.alive ? reports.has(node) : mayBeStopped || Status === memberStatus.left)
+      continue;
     const why = silent.get(node) ?? "no agent of Heddle runs there; join the host with --beside-consul";
     obstacles.set(
       node,

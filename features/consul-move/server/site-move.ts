@@ -81,7 +81,7 @@ export class SiteMove {
     const hosts = new SiteHosts({ clock, registry, ask });
     const locked = (consul: ConsulApi) =>
       withCommandLock(this.#options.store, clock, async (store) => {
-        const sides = { consul, store, registry, acl, valueBytesMax, delays: this.#delays };
+        const sides = { consul, store, registry, acl, valueBytesMax, delays: this.#delays, left: this.#left };
         const command = await MoveCommand.begin(sides, hosts, clock);
         return work(command).finally(() => command.end().catch(() => undefined));
       });

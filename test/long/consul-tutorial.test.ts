@@ -224,7 +224,8 @@ test(
   "the finish replaces a unit that starts Consul outside of itself, and a stopped one with another name",
   () => {
     const starts: Interlude = async (machine) => {
-      const [server, client] = [machine("host1"), machine("host2")];
+      const server = machine("host1");
+      const client = machine("host2");
       await startConsulService([server], [client]);
       // Like `docker run`, the unit's process only waits for one in a scope.
       const line = "systemd-run --scope --uid=consul consul agent -config-dir=/etc/consul.d; exit 1";
@@ -240,7 +241,8 @@ test(
       startDependants(server);
     };
     const finishes: Interlude = async (machine) => {
-      const [server, client] = [machine("host1"), machine("host2")];
+      const server = machine("host1");
+      const client = machine("host2");
       expect(server.sh("heddle consul switch")).toMatch(/on host1: .*also stops BindsTo/);
       const units = unitsOf(server);
       client.sh("systemctl stop client");

@@ -73,7 +73,8 @@ test("each setting that ends needs its name, and a difference between the answer
 
 test("HTTPS that verifies its clients is compared with a client certificate, or is a loss", async () => {
   const folder = testDirectory();
-  const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
+  const cert = join(folder, "cert.pem");
+  const key = join(folder, "key.pem");
   const request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s1";
   run([...request.split(" "), "-keyout", key, "-out", cert]);
   const tls = { ca_file: cert, cert_file: cert, key_file: key, verify_incoming_https: true };

@@ -41,10 +41,17 @@ export function containerOf(fields: CheckFields): string {
 
 /** `spawn` blocks the process until the program is loaded, which never happens on a hung share. This shell waits instead. */
 const execArguments = ["-c", 'exec "$@"', "heddle"];
-/** Node's options `uid` and `gid` would drop the user's further groups, and keep the agent's environment. */
+/**
+ * Node's options `uid` and `gid` would drop the user's further groups, and keep the agent's environment. A number may have lost its
+ * account, as by the purge of Consul's package. `--reset-env` would give it root's variables.
+ */
 const userArguments = [
   "-c",
-  'user=$1; shift; group=$(id -g -- "$user") || exit 2; exec setpriv --reuid="$user" --regid="$group" --init-groups --reset-env -- "$@"',
+  `user=$1; shift
+case $user in *[!0-9]*) ;; *) id -- "$user" >/dev/null 2>&1 ||
+  exec setpriv --reuid="$user" --regid=65534 --clear-groups -- env -i PATH=/usr/local/bin:/usr/bin:/bin HOME=/ /bin/sh -c 'exec "$@"' heddle "$@";; esac
+group=$(id -g -- "$user") || exit 2
+exec setpriv --reuid="$user" --regid="$group" --init-groups --reset-env -- "$@"`,
   "heddle",
 ];
 /** Time to read the remaining output after the exit. */

@@ -22,14 +22,15 @@ interface ParsedRule extends Rule {
   readonly isWeak?: true;
 }
 
-/** Returns the rules of a token with these policies. @throws REGISTRY_INVALID */
-export function parsePolicies(texts: readonly string[]): readonly Rule[] {
+/** Returns the rules that these policies give a token. @param all all policies of that token @throws REGISTRY_INVALID */
+export function parsePolicies(texts: readonly string[], all = texts): readonly Rule[] {
   const rules = texts.flatMap((text) => parseRules(text));
   if (!rules.some(({ isWeak }) => isWeak)) return rules;
-  const byName = Map.groupBy(rules, ({ resource, match, name }) => `${resource} ${match} ${name}`);
-  return [...byName.values()].flatMap((rivals) => {
-    const firm = rivals.filter(({ isWeak }) => !isWeak);
-    if (firm.length > 0) return firm;
+  const subjectOf = ({ resource, match, name }: Rule) => `${resource} ${match} ${name}`;
+  const isFirm = ({ isWeak }: ParsedRule) => !isWeak;
+  const decided = new Set(all.flatMap((text) => parseRules(text).filter(isFirm).map(subjectOf)));
+  return [...Map.groupBy(rules, subjectOf)].flatMap(([subject, rivals]) => {
+    if (decided.has(subject)) return rivals.filter(isFirm);
     const { isWeak: _, ...lowest } = rivals.reduce((a, b) => (contains(a.access, b.access) ? b : a));
     return lowest;
   });

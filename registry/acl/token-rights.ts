@@ -92,17 +92,20 @@ export class TokenRights {
     };
     const refused = new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     try {
-      const rulesOf = (all: readonly PolicyEntry[]) =>
-        parsePolicies(all.filter((policy) => this.#appliesHere(policy)).map(({ rules }) => rules));
+      const textsOf = (some: readonly PolicyEntry[]) =>
+        some.filter((policy) => this.#appliesHere(policy)).map(({ rules }) => rules);
+      const rulesOf = (some: readonly PolicyEntry[], all = some) =>
+        parsePolicies(textsOf(some), textsOf(all));
       const lineage = lineageOf(token, this.#acl) ?? [];
       const basis = this.#basisOf(lineage);
       if (!token.team && tenantUses(token, this.#acl).length === 0) {
         const { policies } = expandToken(token, this.#acl);
         // Where the default allows everything, a rule `operator` only restricts.
         const isConsuls = ({ isFromConsul }: PolicyEntry) => isFromConsul && this.#defaultAccess === "deny";
+        const own = policies.filter((policy) => !isConsuls(policy));
         const rules = withRulesOfConsul(
-          rulesOf(policies.filter((policy) => !isConsuls(policy))),
-          rulesOf(policies.filter(isConsuls)),
+          rulesOf(own, policies),
+          rulesOf(policies.filter(isConsuls), policies),
         );
         return new Rights({ ...holder, defaultAccess: this.#defaultAccess, ...rules }, basis);
       }

@@ -43,6 +43,7 @@ test.each([
   ["root's folder", 0, undefined, /^uid=0\(/],
   ["another user's folder", nobody, undefined, /^uid=65534\S* gid=65534\S* groups=65534\S*\n/],
   ["a user by name", 0, "nobody", /^uid=65534\S* gid=65534\S* groups=65534\S*\n/],
+  ["a number without an account", 0, "54321", /^uid=54321 gid=65534\S* groups=65534\S*\n/],
   ["root by name", nobody, "root", /^uid=0\(/],
 ])("with %s, a script runs as that user", async (_, owner, scriptUser, identity) => {
   expect(await start(owner, scriptUser)).toMatchObject({

@@ -147,6 +147,13 @@ test("after the way back, replaced services are gone, and a released lock can be
   for (const key of ["a//b", "c%20"])
     await site.ask(s1, `PUT /v1/kv/${key}`, "1", { curl: ["--path-as-is"] });
 
+  const { ID: lasting } = await site.ask(s1, "PUT /v1/session/create", { LockDelay: "1ms" });
+  await site.ask(s1, `PUT /v1/kv/color?acquire=${lasting}`, "blue");
+  expect((await site.tryMove("switch --back --accept key-names")).stderr).toContain(
+    "--accept locks-without-ttl",
+  );
+  await site.ask(s1, `PUT /v1/kv/color?release=${lasting}`, "blue");
+
   const returning = site.move("switch --back --accept key-names");
   await command.ended;
   expect(await site.ask(s1, `PUT /v1/kv/kept?release=${other}`)).toBe(false);

@@ -90,9 +90,10 @@ export async function findUnit(
   // Consul may also be one of many processes in the unit of a supervisor.
   const isOwn = around && (around.includes("consul") || Number(await show(around, ["MainPID"])) === pid);
   const stopping = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf"];
-  const properties = ["Id", "LoadState", "ActiveState", ...stopping];
+  const properties = ["Id", "LoadState", "SubState", ...stopping];
   const [name = "", load, state, ...stopped] = await show(isOwn ? around : known, properties);
-  if (load !== "loaded" || (isConsulUp && !isOwn && state !== "active")) return undefined;
+  // A unit without a process has left its container to the engine, which may start it again.
+  if (load !== "loaded" || (isConsulUp && !isOwn && state !== "running")) return undefined;
   const { copy, ...own } = pathsOf(name);
   const dependants = [...new Set(stopped.join(" ").split(" "))].filter(Boolean).sort();
   return { name, dependants, files: [...Object.values(own), ...(existsSync(copy) ? [] : [copy])] };

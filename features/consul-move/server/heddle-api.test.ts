@@ -34,6 +34,7 @@ test("an access with capitals grants no more than in Consul", async () => {
     capital: 'key "a" { policy = "Write" } acl = "Write"',
     reader: 'key "a" { policy = "read" }',
     denier: 'key "a" { policy = "DENY" }',
+    catalog: 'service_prefix "" { policy = "Write" } node_prefix "" { policy = "write" }',
   };
   for (const [Name, Rules] of Object.entries(policies))
     await write(side, "PUT", "/v1/acl/policy", { Name, Rules });
@@ -44,6 +45,16 @@ test("an access with capitals grants no more than in Consul", async () => {
   expect((await api.call("GET", "acl/tokens", undefined, capital.SecretID)).status).toBe(403);
   expect(await api.writesKeys(await token("capital", "reader"))).toBe(false);
   expect(await api.writesKeys(await token("keys", "denier"))).toBe(false);
+
+  const registers = async (ServiceIdentities: readonly object[]) => {
+    const { SecretID } = await api.acl("PUT", "token", {
+      Policies: [{ Name: "catalog" }],
+      ServiceIdentities,
+    });
+    const entry = { Node: "outside", Address: "192.0.2.8", Service: { Service: "db" } };
+    return (await api.call("PUT", "catalog/register", entry, SecretID)).status;
+  };
+  expect([await registers([]), await registers([{ ServiceName: "web" }])]).toEqual([200, 403]);
 });
 
 /** Copies the entries of one kind, with another Heddle in Consul's place. */

@@ -36,6 +36,8 @@ const attemptPauseMs = 1000;
 const repeatImport = "the last import was made for a switch; repeat `heddle consul import`";
 export const changedKeys = "Consul's keys have changed since the last import; repeat `heddle consul import`";
 const writtenPast = "Consul's keys have changed since the switch; `heddle status` names them";
+const unasked =
+  "this server cannot ask Consul for the hosts and writes that would end with it; run the command on another server";
 const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
@@ -292,9 +294,19 @@ export class MoveCommand {
     const members = await uncoveredMembers(consul, this.#survey, true).catch(() => undefined);
     const obstacles = [...(members?.values() ?? [])];
     if (stage !== "beside") {
-      if (mark) await left.examine(consul, mark).catch(() => undefined);
+      const isExamined =
+        !mark ||
+        (await left.examine(consul, mark).then(
+          () => true,
+          () => false,
+        ));
+      const isUp = this.#survey.reports.values().some(({ survey }) => survey?.isConsulUp);
       const isWritten = left.problems(mark).some(({ code }) => code === "consul-written-after-switch");
-      return { obstacles, losses: isWritten ? [loss("later-changes", writtenPast)] : [] };
+      const losses = [
+        ...(isUp && !(members && isExamined) ? [loss("unproved-finish", unasked)] : []),
+        ...(isWritten ? [loss("later-changes", writtenPast)] : []),
+      ];
+      return { obstacles, losses };
     }
     const index = await readKeysIndex(consul).catch(() => 0);
     const outdated = index > importedIndex ? changedKeys : incomplete;

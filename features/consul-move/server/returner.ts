@@ -127,6 +127,14 @@ export class Returner {
       copy.notes.push(
         `The holders of ${someOf(guarded)} lose their locks, because Consul lacks their sessions.`,
       );
+    const unaware = guarded.filter((key) => !registry.session(registry.kv(key)?.session ?? "")?.ttl);
+    if (unaware.length > 0)
+      copy.losses.push(
+        loss(
+          "locks-without-ttl",
+          `the holders of ${someOf(unaware)} renew no session, and may not notice their loss; stop them first`,
+        ),
+      );
     const isFree = (entry: KvRecord | undefined) => entry?.session === undefined;
     if (step === "bulk")
       await this.#write(

@@ -147,7 +147,7 @@ test("after the way back, replaced services are gone, and a released lock can be
   for (const key of ["a//b", "c%20"])
     await site.ask(s1, `PUT /v1/kv/${key}`, "1", { curl: ["--path-as-is"] });
 
-  const { ID: lasting } = await site.ask(s1, "PUT /v1/session/create", { LockDelay: "1ms" });
+  const { ID: lasting } = await site.ask(s1, "PUT /v1/session/create", { LockDelay: "1ms", TTL: "0s" });
   await site.ask(s1, `PUT /v1/kv/color?acquire=${lasting}`, "blue");
   expect((await site.tryMove("switch --back --accept key-names")).stderr).toContain(
     "--accept locks-without-ttl",

@@ -293,6 +293,7 @@ export class MoveCommand {
     if (stage === "finished") return joined();
     const members = await uncoveredMembers(consul, this.#survey, true).catch(() => undefined);
     const obstacles = [...(members?.values() ?? [])];
+    const isUp = this.#survey.reports.values().some(({ survey }) => survey?.isConsulUp);
     if (stage !== "beside") {
       const isExamined =
         !mark ||
@@ -300,7 +301,6 @@ export class MoveCommand {
           () => true,
           () => false,
         ));
-      const isUp = this.#survey.reports.values().some(({ survey }) => survey?.isConsulUp);
       const isWritten = left.problems(mark).some(({ code }) => code === "consul-written-after-switch");
       const losses = [
         ...(isUp && !(members && isExamined) ? [loss("unproved-finish", unasked)] : []),
@@ -318,6 +318,7 @@ export class MoveCommand {
     const losses = lost
       .filter((name) => !now.losses.some((each) => each.name === name))
       .map((name) => loss(name, `the last import has listed ${name}`));
+    if (isUp && !(members && index > 0)) losses.push(loss("unproved-finish", unasked));
     return joined(
       { obstacles, losses: outdated ? [loss("later-changes", outdated), ...losses] : losses },
       now,

@@ -7,7 +7,12 @@
  */
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
-import { type KvRecord, registryLimits, type SessionEntry } from "../../../registry/index.ts";
+import {
+  type KvRecord,
+  parseGoDuration,
+  registryLimits,
+  type SessionEntry,
+} from "../../../registry/index.ts";
 import { assertWhole, write } from "../consul-api.ts";
 import { guardName, loss } from "../messages.ts";
 import { compareKeys, type KeyChanges } from "./compare-keys.ts";
@@ -127,7 +132,9 @@ export class Returner {
       copy.notes.push(
         `The holders of ${someOf(guarded)} lose their locks, because Consul lacks their sessions.`,
       );
-    const unaware = guarded.filter((key) => !registry.session(registry.kv(key)?.session ?? "")?.ttl);
+    const unaware = guarded.filter(
+      (key) => !parseGoDuration(registry.session(registry.kv(key)?.session ?? "")?.ttl ?? ""),
+    );
     if (unaware.length > 0)
       copy.losses.push(
         loss(
@@ -198,7 +205,7 @@ export class Returner {
       Name: guardName(id),
       Behavior: behavior,
       LockDelay: `${Math.max(1, Math.ceil(lockDelayMs))}ms`,
-      TTL: ttl || `${registryLimits.sessionTtlMinMs}ms`,
+      TTL: ttl && parseGoDuration(ttl) ? ttl : `${registryLimits.sessionTtlMinMs}ms`,
       NodeChecks: [],
     });
     return JSON.parse(text).ID;

@@ -18,7 +18,7 @@ import { siteLosses } from "./site-losses.ts";
 
 const copiedSections = ["keys", "queries", "services"];
 const withoutUnit =
-  "Consul has no systemd unit that Heddle can replace; before the finish, stop it and keep it from starting, as by `docker rm -f`";
+  "Consul has no systemd unit that Heddle can replace; before the finish, stop it and keep it from starting, as by `docker rm -f`, but stop no unit, because that also stops the units that require it";
 
 /** Returns the findings for a switch away from this stage. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
 export async function siteFindings(

@@ -244,8 +244,8 @@ test.each(scenes)("`heddle %s` asks before it destroys %s", async (command, _tit
 test("every command that asks has a scene", () => {
   const asking = commands.filter(({ command }) => command.options.some(({ long }) => long === "--yes"));
   // These need a Kubernetes cluster and the previous release: long/pods-and-containers.test.ts and long/releases.test.ts.
-  // `down` needs a container: policies.test.ts.
-  const elsewhere = ["policy rm", "upgrade finish", "down"];
+  // `down` needs a container: policies.test.ts. `consul finish` needs Consul's unit: long/consul-tutorial.test.ts.
+  const elsewhere = ["policy rm", "upgrade finish", "down", "consul finish"];
   expect(new Set([...scenes.map(([command]) => command), ...elsewhere])).toEqual(
     new Set(asking.map(({ name }) => name)),
   );

@@ -80,7 +80,7 @@ test("a restart keeps the table and its maps", async () => {
   await balance(3);
   const before = handles();
   await balance(2);
-  expect(before).toHaveLength(5);
+  expect(before).toHaveLength(9);
   expect(handles()).toEqual(before);
 });
 

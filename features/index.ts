@@ -50,7 +50,7 @@ export { assertJournalFound, planPurge, purge } from "./purge.ts";
 export type { ShownRoute } from "./routes/server/shown-route.ts";
 export type { Declaration } from "./sets/declaration/schema.ts";
 export { setLimits } from "./sets/limits.ts";
-export type { ImportedSet, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
+export type { ImportedSet, KeyOwner, PlanStep, SetPlan, SetRequest, SetSummary } from "./sets/shapes.ts";
 export { loadParts, startAgent, startServer, startUp } from "./start.ts";
 export type {
   Holdings,

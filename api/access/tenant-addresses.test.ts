@@ -29,3 +29,12 @@ test.each([
   const rights = new Rights({ accessor: "a", defaultAccess: "deny", rules: [], tenant: "physics" });
   expect(await holderForTenant(backend, networks, rights, parseIp(address))).toEqual({ address, ...holder });
 });
+
+test("a tenant does not learn of the route to an address", async () => {
+  const address = parseIp("10.0.5.7");
+  const backend = {
+    holderOf: async () => ({ address, kind: "outside", route: "10.0.5.0/24" }),
+  } as unknown as AddressBackend;
+  const rights = new Rights({ accessor: "a", defaultAccess: "deny", rules: [], tenant: "physics" });
+  expect(await holderForTenant(backend, networks, rights, address)).toEqual({ address, kind: "outside" });
+});

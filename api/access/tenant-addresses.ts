@@ -87,6 +87,8 @@ export async function holderForTenant(
   const network = networks.at(address);
   if (network !== undefined && !networks.owns(network)) return { address, kind: "shared", network };
   const found = await backend.holderOf(address);
+  // Routes are the operator's.
+  if (found.kind === "outside") return { address, kind: "outside" };
   const { service, pool, reason } = found;
   if (service === undefined || rights.allows("service", service, "read"))
     return { ...found, ...(reason !== undefined && { reason: unobservedReason }) };

@@ -49,7 +49,11 @@ const holder = z
       .describe(
         "`quarantined`: released a moment ago. `reserved`: never assigned. `outside`: not of the fabric. `unobserved`: its node could not be asked. `shared`: in a shared network, for a tenant.",
       ),
-    node: z.string().exactOptional().describe("Node that has the address, or its block."),
+    node: z
+      .string()
+      .exactOptional()
+      .describe("Node that has the address, or its block. With `outside`, an external node."),
+    route: z.string().exactOptional().describe("With `outside`: the range of the route that leads to it."),
     network: z.string().exactOptional(),
     pool: z.string().exactOptional().describe("Its pool, or the range of service addresses."),
     block: z.string().exactOptional(),
@@ -133,8 +137,10 @@ export function addressOperations(
       answers: { 200: { description: "Its holder.", schema: holder } },
       handle: async (call) => {
         const ip = parseIp(call.rest);
-        const found = await (await backendOf(call.rights())).holderOf(ip);
+        const held = await (await backendOf(call.rights())).holderOf(ip);
         const reads = context.reads(call);
+        const external = held.kind === "outside" && reads.atAddress(ip).nodes.find(({ fabric }) => !fabric);
+        const found = external ? { ...held, node: external.name } : held;
         const services = servicesAt(reads, ip, found).map((service) => instanceOf(reads, service));
         const { service, ...unnamed } = found;
         // The Service of a cluster is not in the catalog, so no rule names it.
@@ -205,7 +211,7 @@ function servicesAt(
   if (service !== undefined) return reads.service(service).map((instance) => instance.service);
   const here = reads.atAddress(ip).services.map((instance) => instance.service);
   const implied = (name: string) =>
-    kind === "node"
+    kind === "node" || kind === "outside"
       ? ownServices(reads, name).filter(({ address }) => address === "")
       : servicesByContainer(reads, name)({ addresses: [ip], ...(container && { container }) });
   const all = [...here.filter((each) => !isInternal(each)), ...(node === undefined ? [] : implied(node))];

@@ -1,16 +1,16 @@
 /** `heddle ipam show | who`: the use of the pools, the addresses on this node, and the holder of any address. */
+import { containerAddress, holderVerdict } from "../../api/answers/index.ts";
 import type { AddressHolder, ApiClient, NamedLease } from "../../api/index.ts";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { ago, count, formatAge } from "../../base/text/index.ts";
+import { ago, formatAge } from "../../base/text/index.ts";
 import { shortId } from "../../plugins/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 import { fields, instanceTable, poolTable, sections } from "./address-tables.ts";
-import { containerAddress } from "./container-address.ts";
 
 /** Shows each half if it is known and permitted, and says why the other one is missing. */
 export async function show(network: string | undefined, options: RemoteOptions): Promise<void> {
@@ -97,45 +97,10 @@ function describe(holder: AddressHolder): string {
     [network === undefined ? "range" : "pool", pool && (block ? `${pool}, block ${block}` : pool)],
     ["assigned", sinceMs === undefined ? undefined : ago(Date.now() - sinceMs)],
   ]);
-  const heading = `${address} ${printable(verdict(holder))}`;
+  const heading = `${address} ${printable(holderVerdict(holder))}`;
   const none = kind === "container" ? "no services" : undefined;
   return sections(
     [heading, details].filter(Boolean).join("\n"),
     services.length > 0 ? instanceTable(services) : none,
   );
-}
-
-function verdict({ kind, node, network, container, service, services, reason }: AddressHolder): string {
-  switch (kind) {
-    case "container":
-      return container
-        ? `is ${container.runtime === "peer" ? "peer" : "container"} ${container.name} on ${node}`
-        : `is a Docker container on ${node}; its name is not known`;
-    case "node":
-      return network === undefined
-        ? `is node ${node}`
-        : `is node ${node}: the source of its own packets to containers`;
-    case "gateway":
-      return network === undefined
-        ? "is the containers' gateway, on every node"
-        : `is a gateway of network ${network}`;
-    case "service":
-      return service === undefined
-        ? "is the address of a service that the token may not read"
-        : `is the address of service ${service}, which has ${count(services.length, "instance")}`;
-    case "quarantined":
-      return `is in quarantine on ${node}: a container released it a moment ago`;
-    case "reserved":
-      return "is reserved: an edge of its pool, or in an excluded range";
-    case "shared":
-      return `is in the shared network ${network}`;
-    case "free":
-      return "is free";
-    case "outside":
-      return "is outside of the fabric";
-    case "unobserved":
-      return `belongs to node ${node}; its holder was not observed: ${reason}`;
-    default:
-      return kind satisfies never;
-  }
 }

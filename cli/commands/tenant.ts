@@ -1,10 +1,12 @@
 /** `heddle tenant add | ls | show | update | rm`. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { quotaAmount } from "../../api/answers/index.ts";
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { type QuotaName, quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
-import { count, formatNumber, parseQuantity, shellWord, someOf } from "../../base/text/index.ts";
+import { quotaNames, tenantQuotas } from "../../base/tenancy/index.ts";
+import { count, parseQuantity, shellWord, someOf } from "../../base/text/index.ts";
 import type { Holdings, NewTenant, QuotaChanges, Tenant } from "../../features/index.ts";
 import { type ConfirmFlags, confirm } from "../confirm.ts";
 import { connect } from "../connection.ts";
@@ -110,7 +112,7 @@ export async function list(options: RemoteOptions): Promise<void> {
         networks.map((network) => network.name).join(" "),
         networks.reduce((sum, { containers }) => sum + containers, 0),
         quotas.services.used,
-        shownAmount("keyBytes", quotas.keyBytes.used),
+        quotaAmount("keyBytes", quotas.keyBytes.used),
         problems.length,
       ]),
     ),
@@ -154,19 +156,12 @@ function describe({ name, networks, machines, tokens, quotas, problems }: Tenant
       ["QUOTA", "USED", "MAXIMUM", "COUNTS"],
       quotaNames.map((quota) => [
         tenantQuotas[quota].flag,
-        shownAmount(quota, quotas[quota].used),
-        shownAmount(quota, quotas[quota].max),
+        quotaAmount(quota, quotas[quota].used),
+        quotaAmount(quota, quotas[quota].max),
         tenantQuotas[quota].title,
       ]),
     ),
   ].join("\n");
-}
-
-function shownAmount(quota: QuotaName, amount: number): string {
-  if (quota !== "keyBytes") return formatNumber(amount);
-  if (amount < 1024) return `${amount} B`;
-  const [unit, size] = amount < 1024 ** 2 ? ["KiB", 1024] : ["MiB", 1024 ** 2];
-  return `${Number((amount / size).toFixed(1))} ${unit}`;
 }
 
 /** @throws CLI_USAGE */

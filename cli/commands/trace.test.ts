@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
+import { parseTarget } from "../../api/answers/index.ts";
 import type { Trace, TraceHop } from "../../api/index.ts";
-import { parseTarget, traceText } from "./trace.ts";
+import { traceText } from "./trace.ts";
 
 const route: TraceHop = { node: "n1", hop: "route", state: "passed", text: "route 10.1.2.0/26" };
 const health: TraceHop = {

@@ -130,7 +130,11 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     }
     const status = fromHeaders(this.#headers);
     if (status) return status.code === statusCode.ok ? super.endError() : this.#errorOf(status);
-    const details = `the call ended without a status, HTTP status ${this.#headers[":status"]}`;
+    const httpStatus = this.#headers[":status"];
+    const details =
+      httpStatus === undefined
+        ? "the call ended without a response"
+        : `the call ended without a status, HTTP status ${httpStatus}`;
     return this.#errorOf({ code: statusCode.unavailable, details });
   }
 

@@ -1,12 +1,12 @@
 /**
- * `/v1/heddle/plan`, `apply`, `sets` and `declaration`: sets, whose members one file declares. Besides the operator's
+ * `/v1/heddle/plan`, `apply`, `sets`, `key-owner` and `declaration`: sets, whose members one file declares. Besides the operator's
  * right, the planner checks the token's right on each member. A tenant has the sets with its prefix.
  */
 import * as z from "zod";
 import { empty, json, type Operation, operation } from "../../api/index.ts";
 import { setLimits } from "./limits.ts";
 import type { Sets } from "./sets.ts";
-import { importedSetShape, setPlanShape, setRequestShape, setSummaryShape } from "./shapes.ts";
+import { importedSetShape, keyOwnerShape, setPlanShape, setRequestShape, setSummaryShape } from "./shapes.ts";
 
 /** `sets` loads the planner at the first request about sets. */
 export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
@@ -41,6 +41,20 @@ export function setOperations(sets: () => Promise<Sets>): readonly Operation[] {
       summary: "Lists the sets.",
       answers: { 200: { description: "Sets, sorted by name.", schema: z.array(setSummaryShape) } },
       handle: async (call) => json(call, await (await sets()).list(call.rights().tenant)),
+    }),
+    operation({
+      id: "keyOwner",
+      needs: "guarded",
+      method: "GET",
+      path: "/v1/heddle/key-owner/{key}",
+      summary: "Shows whether a set owns a key.",
+      argument: { description: "Name of the key, which need not exist." },
+      answers: { 200: { description: "Its owner.", schema: keyOwnerShape } },
+      handle: async (call) => {
+        const rights = call.rights();
+        rights.assert("key", call.rest, "read");
+        return json(call, await (await sets()).ownerOfKey(call.rest, rights));
+      },
     }),
     operation({
       id: "releaseSet",

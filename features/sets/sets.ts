@@ -28,7 +28,7 @@ import type { SetLock, Turn } from "./lock.ts";
 import { isPolicyChange, isWrittenFirst, writePolicies } from "./policy-step.ts";
 import { ownerAccessor, type SetRecord, type StoredSet } from "./records.ts";
 import type { SetRecords } from "./set-records.ts";
-import type { ImportedSet, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
+import type { ImportedSet, KeyOwner, SetPlan, SetRequest, SetSummary } from "./shapes.ts";
 import { type Attempt, putMembers, removeMembers } from "./write-members.ts";
 
 export interface SetsOptions {
@@ -61,6 +61,17 @@ export class Sets {
         const counts = Object.fromEntries(sections.map(([section, { length }]) => [section, length]));
         return { name, members: counts, appliedAtMs, ...currentReport };
       });
+  }
+
+  async ownerOfKey(key: string, rights: Rights): Promise<KeyOwner> {
+    const [set] =
+      [...(await this.#options.records.read())].find(([, { members }]) =>
+        members.some(({ section, name }) => section === "keys" && name === key),
+      ) ?? [];
+    if (set === undefined) return { isOwned: false };
+    const { tenant } = rights;
+    const isNamed = tenant === undefined ? rights.allows("operator", "", "read") : isVisible(set, tenant);
+    return { isOwned: true, ...(isNamed && { set }) };
   }
 
   /** @throws SET_INVALID, SET_LIMIT, REGISTRY_PERMISSION_DENIED */

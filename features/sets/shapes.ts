@@ -51,6 +51,15 @@ export const importedSetShape = z.strictObject({
   leftOut: z.int().describe("Number of entries that are temporary, of another set, or cannot be declared."),
 });
 
+export const keyOwnerShape = z.strictObject({
+  isOwned: z.boolean().describe("A set declares the key, so the servers undo other changes to it."),
+  set: z
+    .string()
+    .exactOptional()
+    .describe("Absent unless the set is the tenant's own, or the token has `operator:read`."),
+});
+
+export type KeyOwner = z.output<typeof keyOwnerShape>;
 export type SetRequest = z.output<typeof setRequestShape>;
 export type SetPlan = z.output<typeof setPlanShape>;
 export type PlanStep = SetPlan["steps"][number];

@@ -147,6 +147,7 @@ const rows = `
 /v1/heddle/flows | GET | operator:read | node:read service:read | no no yes yes
 /v1/heddle/intended-servers | PUT | operator:write | - | no no yes no
 /v1/heddle/ipam | GET | operator:read | - | no no yes yes
+/v1/heddle/key-owner/* | GET | key:read | - | no yes no yes
 /v1/heddle/kv/* | GET | key:read | - | no yes no yes
 /v1/heddle/kv/* | PUT DELETE | key:write | - | no yes no yes
 /v1/heddle/leases | GET | agent:read | - | no no yes no

@@ -99,6 +99,8 @@ function complaint(from: string, specifier: string): string | undefined {
   if (fromFolder === "features" && featureEntries.includes(to)) return undefined;
   // Every command loads it. Without a bundle, the index would load much more.
   if (to === "features/declare-features.ts") return undefined;
+  // The web page runs this code too, and a browser cannot load the index of `api`.
+  if (to === "api/answers/index.ts") return undefined;
   if (to !== `${toFolder}/index.ts`) return `${from} imports ${to}: import ${toFolder}/index.ts instead`;
   return undefined;
 }

@@ -5,7 +5,7 @@
 
 import type * as z from "zod";
 import { type AddressBackend, type AddressHolder, type ContainerFilter, nodeOf } from "../../../api/index.ts";
-import { cidrContains, hostCidr, type Ip } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContains, hostCidr, type Ip } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, shellWord } from "../../../base/text/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
@@ -22,6 +22,8 @@ export interface AddressSources {
   readonly registry: RegistryReads;
   readonly issuer: Pick<CertificateIssuer, "validUntilMs">;
   readonly questions: Pick<AgentQuestions, "ask">;
+  /** Returns the ranges of the routes. */
+  readonly routed: () => readonly Cidr[];
 }
 
 type Holder = Omit<AddressHolder, "address" | "services">;
@@ -32,7 +34,7 @@ export function addressBackend(sources: AddressSources): AddressBackend {
   return {
     async holderOf(ip) {
       const networks = await pools.networks();
-      const holder = (await inPool(sources, networks, ip)) ?? outsidePools(registry, ip);
+      const holder = (await inPool(sources, networks, ip)) ?? outsidePools(sources, ip);
       return { address: ip, ...holder };
     },
     containers: (filter) => listContainers(sources, filter),
@@ -78,7 +80,7 @@ async function inPool(
   return { kind: "unobserved", ...held, ...outcome };
 }
 
-function outsidePools(registry: RegistryReads, ip: Ip): Holder {
+function outsidePools({ registry, routed }: AddressSources, ip: Ip): Holder {
   if (isGateway(ip)) return { kind: "gateway" };
   const range = registry.serviceRanges.find((each) => cidrContains(each, ip));
   if (range) {
@@ -94,7 +96,9 @@ function outsidePools(registry: RegistryReads, ip: Ip): Holder {
       .find(
         ({ address, fabric }) => fabric && !fabric.isDisplaced && [address, ...fabric.underlay].includes(ip),
       ) ?? registry.servers().find(({ address }) => address === ip);
-  return host ? { kind: "node", node: host.name } : { kind: "outside" };
+  if (host) return { kind: "node", node: host.name };
+  const route = routed().find((each) => cidrContains(each, ip));
+  return { kind: "outside", ...(route && { route }) };
 }
 
 async function listContainers(sources: AddressSources, { node, network, policy }: ContainerFilter) {

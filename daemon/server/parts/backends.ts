@@ -144,6 +144,7 @@ export const backendsPart = serverPart({
         registry,
         issuer: authority.issuer,
         questions,
+        routed,
       });
     const addresses: AddressBackend = {
       holderOf: async (...given) => (await loadAddresses()).holderOf(...given),

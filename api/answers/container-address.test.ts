@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import type { ApiClient } from "../../api/index.ts";
-import { containerAddress } from "./container-address.ts";
+import { containerAddress, type JsonClient } from "./container-address.ts";
 
 const on = (node: string, name: string, ...addresses: string[]) => ({ node, addresses, container: { name } });
 const containers = [
@@ -9,7 +8,7 @@ const containers = [
   on("h2", "shop/db-0", "10.60.0.3"),
 ];
 const find = (name: string, unobserved: readonly object[] = []) =>
-  containerAddress({ json: (async () => ({ containers, unobserved })) as ApiClient["json"] }, name);
+  containerAddress({ json: (async () => ({ containers, unobserved })) as JsonClient["json"] }, name);
 
 test("containerAddress() returns the IPv4 address of a pod", async () => {
   expect(await find("shop/web-0")).toBe("10.50.0.2");

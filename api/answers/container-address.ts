@@ -1,13 +1,18 @@
 /** Finds a container or pod by its name. Only its node knows the name, so the server asks all nodes. */
-import type { ApiClient, ContainerList } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
+import type { ContainerList } from "../heddle/addresses.ts";
+
+export interface JsonClient {
+  /** Returns the body of the response. @throws the server's error */
+  json<T>(method: string, path: string, body?: unknown): Promise<T>;
+}
 
 /** Holders that the error of an ambiguous name lists. */
 const listedMax = 4;
 
 /** Returns an address of the only container with this name, IPv4 if it has one. @throws CLI_NOT_FOUND, CLI_USAGE */
-export async function containerAddress(client: Pick<ApiClient, "json">, name: string): Promise<string> {
+export async function containerAddress(client: JsonClient, name: string): Promise<string> {
   const { containers, unobserved } = await client.json<ContainerList>("GET", "/v1/heddle/containers");
   const found = containers
     .filter(({ container }) => container?.name === name)

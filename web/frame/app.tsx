@@ -3,10 +3,12 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { formatNumber } from "../../base/text/index.ts";
 import { sources } from "../live/sources.ts";
+import { hasTokenEnded, isOperator, tenant, viewStanding } from "../live/standing.ts";
 import { forgetData, useFeed } from "../live/stream.ts";
-import { token } from "../live/token.ts";
+import { owner, token } from "../live/token.ts";
 import { Datacenters } from "../views/datacenters.tsx";
 import { Flows } from "../views/flows/flows.tsx";
+import { drafts } from "../views/keys/drafts.ts";
 import { Keys } from "../views/keys/keys.tsx";
 import { Networks, NetworkView } from "../views/networks.tsx";
 import { NodeView } from "../views/node.tsx";
@@ -18,7 +20,7 @@ import { Services } from "../views/services.tsx";
 import { Tenants, TenantView } from "../views/tenants.tsx";
 import { TraceView } from "../views/trace.tsx";
 import { Heading } from "../widgets/layout.tsx";
-import { ConnectionNotice, ConnectionState, isOutdated } from "./connection.tsx";
+import { ConnectionNotice, ConnectionState } from "./connection.tsx";
 import { href, route } from "./route.ts";
 import { SearchBox } from "./search-box.tsx";
 import { askForToken, TokenDialog } from "./token-dialog.tsx";
@@ -32,8 +34,8 @@ interface View {
 }
 
 function FirstView() {
-  const tenant = sources.rights.value.value?.tenant;
-  return tenant === undefined ? <Now /> : <TenantView name={tenant} />;
+  if (tenant.value !== undefined) return <TenantView name={tenant.value} />;
+  return isOperator.value ? <Now /> : <p class="empty">Loading…</p>;
 }
 
 /** A new view is one line here. */
@@ -76,10 +78,11 @@ const unknown: View = {
 export function App() {
   const process = useFeed(sources.process).value.value;
   const rights = useFeed(sources.rights);
-  const fabric = useFeed(sources.fabric).value.value;
+  const fabric = useFeed(hasTokenEnded.value ? undefined : sources.fabric)?.value.value;
   const { view: name, subject } = route.value;
   const view = views.find((each) => each.name === name) ?? unknown;
   const problems = fabric ? problemCount(fabric) : 0;
+  const unsaved = drafts.all.value.size;
   const main = useRef<HTMLElement>(null);
   const place = `${name}/${subject}`;
 
@@ -87,10 +90,7 @@ export function App() {
     const title = [subject || view.title, fabric?.datacenter, "Heddle"].filter(Boolean).join(" · ");
     document.title = problems > 0 ? `(${problems}) ${title}` : title;
   });
-  useChange(place, () => {
-    scrollTo(0, 0);
-    if (name !== "search") main.current?.focus({ preventScroll: true });
-  });
+  useChange(place, () => name !== "search" && main.current?.focus({ preventScroll: true }));
   // Streams do not repeat or withdraw entries when the rules of a token change.
   useChange(JSON.stringify(rights.value.value), forgetData);
 
@@ -121,22 +121,34 @@ export function App() {
       </header>
       <nav aria-label="Views">
         {listed
-          .filter((each) => !(each.isForOperators && rights.value.value?.tenant))
+          .filter((each) => !each.isForOperators || isOperator.value)
           .map((each) => (
             <a key={each.name} href={href(each.name)} aria-current={each === view ? "page" : undefined}>
               {each.title}
               {each.name === "" && problems > 0 && <span class="badge">{formatNumber(problems)}</span>}
+              {each.name === "keys" && unsaved > 0 && (
+                <span class="badge warn" title="Unsaved changes">
+                  {formatNumber(unsaved)}
+                </span>
+              )}
             </a>
           ))}
       </nav>
       <main ref={main} tabIndex={-1} class="stack">
         <ConnectionNotice />
-        <div key={place} class={isOutdated.value ? "stack outdated" : "stack"}>
-          {view.draw(subject)}
-        </div>
+        <Marked key={`${owner.value} ${place}`}>{!hasTokenEnded.value && view.draw(subject)}</Marked>
       </main>
       <TokenDialog />
     </>
+  );
+}
+
+/** Apart from `App`, so that a change of the standing does not draw the view again. */
+function Marked({ children }: { children: ComponentChildren }) {
+  return (
+    <div class="stack" data-standing={viewStanding.value}>
+      {children}
+    </div>
   );
 }
 

@@ -1,28 +1,38 @@
-/** Says whether the page is live, and otherwise which link between the browser and the store is broken. */
-import { computed } from "@preact/signals";
+/** Says whether the view is live, and otherwise which link between the browser and the store is broken. */
 import { formatAge } from "../../base/text/index.ts";
 import { sources } from "../live/sources.ts";
-import { isUpdating, loss } from "../live/stream.ts";
+import { hasTokenEnded, lacksServer, type Standing, viewStanding } from "../live/standing.ts";
+import { loss } from "../live/stream.ts";
 import { Notice } from "../widgets/layout.tsx";
-import { State, Time } from "../widgets/text.tsx";
+import { TokenButton } from "../widgets/loaded.tsx";
+import { State, Time, type Tone } from "../widgets/text.tsx";
 
-/** The rights are read from a server's memory with any token, so only an outage or an unknown token makes that fail. */
-const serverFailure = computed(() => {
-  const failure = sources.rights.failure.value;
-  return failure?.status === 403 ? undefined : failure;
-});
-
-export const isOutdated = computed(() => loss.value !== undefined);
+const marks: Readonly<Record<Standing, readonly [Tone, string]>> = {
+  old: ["warn", "Outdated"],
+  updating: ["idle", "Updating"],
+  refused: ["warn", "No permission"],
+  snapshot: ["idle", "Snapshot"],
+  live: ["good", "Live"],
+};
 
 export function ConnectionState() {
+  if (hasTokenEnded.value) return <State is="failed">Token ended</State>;
   if (loss.value) return <State is="failed">Disconnected</State>;
-  if (serverFailure.value) return <State is="stale">No server</State>;
+  if (lacksServer.value) return <State is="stale">No server</State>;
   if (sources.rights.storeLostForMs.value !== undefined) return <State is="stale">No store</State>;
-  return isUpdating.value ? <State is="unknown">Updating</State> : <State is="ok">Live</State>;
+  const [tone, word] = marks[viewStanding.value];
+  return <State is={word} tone={tone} />;
 }
 
 export function ConnectionNotice() {
   const storeLostForMs = sources.rights.storeLostForMs.value;
+  if (hasTokenEnded.value) {
+    return (
+      <Notice tone="bad">
+        <strong>This token has ended.</strong> It has expired, or was revoked. <TokenButton />
+      </Notice>
+    );
+  }
   if (loss.value) {
     return (
       <Notice tone="bad">
@@ -31,7 +41,7 @@ export function ConnectionNotice() {
       </Notice>
     );
   }
-  if (serverFailure.value) {
+  if (lacksServer.value) {
     return (
       <Notice tone="bad">
         <strong>This node reaches no server.</strong> Its own status is live; everything else may be outdated.

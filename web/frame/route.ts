@@ -1,6 +1,6 @@
 /**
  * The place in the page, as the fragment of its address: `#/VIEW/SUBJECT?FILTERS`. Links therefore work under any prefix,
- * and names never reach a proxy's log.
+ * and names never reach a proxy's log. The filters include the order and the page of each table.
  */
 import { signal } from "@preact/signals";
 
@@ -13,9 +13,18 @@ export interface Route {
 
 export const route = signal<Route>({ view: "", subject: "", query: {} });
 
+/** Counts the arrivals at a place, also at the current one. */
+export const visits = signal(0);
+
+export function visit(fragment: string): void {
+  if (fragment === location.hash) visits.value++;
+  else location.hash = fragment;
+}
+
 export function followAddressBar(): void {
   const read = () => {
     route.value = parseRoute(location.hash);
+    visits.value++;
   };
   addEventListener("hashchange", read);
   read();
@@ -38,7 +47,13 @@ export function setQuery(change: Route["query"]): void {
   const { view, subject, query } = route.peek();
   const fragment = href(view, subject, { ...query, ...change });
   route.value = parseRoute(fragment);
-  history.replaceState(null, "", fragment);
+  history.replaceState(history.state, "", fragment);
+}
+
+/** Like `setQuery`, for a change that selects other rows. All tables return to their first page. */
+export function setFilter(change: Route["query"]): void {
+  const pages = Object.keys(route.peek().query).filter((name) => name.endsWith(".page"));
+  setQuery({ ...Object.fromEntries(pages.map((name) => [name, ""])), ...change });
 }
 
 function decoded(text: string): string {

@@ -1,6 +1,6 @@
 /** The search box of the header. The key `/` moves to it from anywhere. */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { href, route } from "./route.ts";
+import { href, route, visit } from "./route.ts";
 
 export function SearchBox() {
   const input = useRef<HTMLInputElement>(null);
@@ -26,7 +26,7 @@ export function SearchBox() {
         onSubmit={(event) => {
           event.preventDefault();
           const q = input.current?.value.trim() ?? "";
-          if (q !== "") location.hash = href("search", "", { q });
+          if (q !== "") visit(href("search", "", { q }));
         }}
       >
         <input

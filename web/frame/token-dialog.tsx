@@ -1,8 +1,10 @@
-/** The dialog that takes an ACL token. A token is checked before it replaces the current one. */
+/** The dialog that takes an ACL token. A token is checked before it replaces the current one, and inherits drafts only on request. */
 import { signal, useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { count } from "../../base/text/index.ts";
 import { request } from "../live/request.ts";
-import { setToken, token, tokenHeaders } from "../live/token.ts";
+import { forgetToken, setToken, token, tokenHeaders } from "../live/token.ts";
+import { drafts } from "../views/keys/drafts.ts";
 import { Notice } from "../widgets/layout.tsx";
 
 const isOpen = signal(false);
@@ -33,11 +35,13 @@ function OpenDialog() {
     const secret = String(form.get("secret")).trim();
     mistake.value = await mistakeOf(secret);
     if (mistake.value !== "") return;
+    const unsaved = [...drafts.all.peek()];
     setToken(secret, form.has("remember"));
+    if (form.has("inherit")) drafts.replace(unsaved);
     close();
   };
   const forget = () => {
-    setToken("", false);
+    forgetToken();
     close();
   };
   return (
@@ -58,6 +62,16 @@ function OpenDialog() {
         <label>
           <input name="remember" type="checkbox" /> Remember it in this browser, not only in this tab
         </label>
+        {drafts.all.value.size > 0 && (
+          <Notice tone="warn">
+            <p>
+              Another token, or none, discards the unsaved changes of {count(drafts.all.value.size, "key")}.
+            </p>
+            <label>
+              <input name="inherit" type="checkbox" /> Keep them for the new token
+            </label>
+          </Notice>
+        )}
         {mistake.value && <Notice tone="bad">{mistake.value}</Notice>}
         <div class="actions">
           <button type="submit" class="primary">

@@ -1,5 +1,5 @@
 /**
- * The page's copy of one route, kept current by the stream.
+ * The page's copy of one route. The stream keeps it current, and `standing.ts` says how far it may be believed.
  *
  * Always holds: a feed keeps its last value while its route fails, and then has a failure too. It drops the value when
  * the route denies access or finds nothing.
@@ -13,12 +13,41 @@ export abstract class Feed<T> {
   readonly failure = signal<SourceFailure | undefined>(undefined);
   /** False while the feed has not been confirmed since it was last without a stream. */
   readonly isCurrent = signal(false);
+  /** The route has found nothing. Like a value, that outlasts a failure. */
+  readonly isMissing = signal(false);
   readonly path: string;
 
   constructor(path: string) {
     this.path = path;
   }
 
+  reset(): void {
+    this.value.value = undefined;
+    this.failure.value = undefined;
+    this.isMissing.value = false;
+    this.isCurrent.value = false;
+  }
+
+  publish(value: T): void {
+    batch(() => {
+      this.value.value = value;
+      this.failure.value = undefined;
+      this.isMissing.value = false;
+      this.isCurrent.value = true;
+    });
+  }
+
+  fail(failure: SourceFailure): void {
+    batch(() => {
+      if (failure.status === 403 || failure.status === 404) this.reset();
+      if (failure.status === 404) this.isMissing.value = true;
+      this.failure.value = failure;
+      this.isCurrent.value = true;
+    });
+  }
+}
+
+export abstract class StreamedFeed<T> extends Feed<T> {
   /** The source to ask the stream for. */
   get target(): string {
     return this.path;
@@ -30,33 +59,11 @@ export abstract class Feed<T> {
     else this.apply(event, data);
   }
 
-  reset(): void {
-    this.value.value = undefined;
-    this.failure.value = undefined;
-    this.isCurrent.value = false;
-  }
-
   protected abstract apply(event: StreamEvent, data: unknown): void;
-
-  protected publish(value: T): void {
-    batch(() => {
-      this.value.value = value;
-      this.failure.value = undefined;
-      this.isCurrent.value = true;
-    });
-  }
-
-  protected fail(failure: SourceFailure): void {
-    batch(() => {
-      if (failure.status === 403 || failure.status === 404) this.reset();
-      this.failure.value = failure;
-      this.isCurrent.value = true;
-    });
-  }
 }
 
 /** A route that the stream reads repeatedly. */
-export class PolledFeed<T> extends Feed<T> {
+export class PolledFeed<T> extends StreamedFeed<T> {
   readonly storeLostForMs = signal<number | undefined>(undefined);
 
   protected apply(_: StreamEvent, data: unknown): void {
@@ -70,7 +77,7 @@ export class PolledFeed<T> extends Feed<T> {
 const drawMs = 200;
 
 /** A route below `/v1/heddle/watch/`. It continues at its last position, so a pause costs only the missed changes. */
-export class WatchedFeed<Item> extends Feed<readonly Item[]> {
+export class WatchedFeed<Item> extends StreamedFeed<readonly Item[]> {
   readonly #keyOf: (item: Item) => string;
   #items = new Map<string, Item>();
   /** Absent until the items are complete. */
@@ -107,7 +114,7 @@ export class WatchedFeed<Item> extends Feed<readonly Item[]> {
   }
 
   /** A change that is drawn later would clear the failure. */
-  protected override fail(failure: SourceFailure): void {
+  override fail(failure: SourceFailure): void {
     if (this.#drawing !== undefined) this.#draw();
     super.fail(failure);
   }

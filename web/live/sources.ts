@@ -4,6 +4,7 @@ import type {
   CheckShape,
   ContainerFilter,
   ContainerList,
+  CountedPool,
   FabricNode,
   FabricStatus,
   Flows,
@@ -15,8 +16,8 @@ import type {
 } from "../../api/index.ts";
 import type { TenantOverview } from "../../base/tenancy/index.ts";
 import type { AdmittedDatacenter, LinkStatus, LinkStore } from "../../control/index.ts";
-import type { ShownRoute } from "../../features/index.ts";
-import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
+import type { KeyOwner, ShownRoute } from "../../features/index.ts";
+import type { NetworkRecord } from "../../ipam/index.ts";
 import type { ListedPolicy } from "../../policy/index.ts";
 import type { HistoryRule } from "../../registry/index.ts";
 import { type Feed, PolledFeed, WatchedFeed } from "./feed.ts";
@@ -71,7 +72,8 @@ export const sources = {
       (path) => new WatchedFeed<CheckShape>(path, keyOnNode),
     ),
   tenant: (name: string) => polled<TenantOverview>(`/v1/heddle/tenants/${segment(name)}`),
-  pools: (network: string) => polled<readonly PoolUse[]>(`/v1/heddle/ipam?network=${segment(network)}`),
+  /** Those of all networks for "". */
+  pools: (network: string) => polled<readonly CountedPool[]>(`/v1/heddle/ipam?network=${segment(network)}`),
   flows: (filter: Readonly<Record<string, string>>) =>
     polled<Flows>(`/v1/heddle/flows?${new URLSearchParams({ ...filter, limit: "500" })}`),
   address: (ip: string) => polled<AddressHolder>(`/v1/heddle/addresses/${segment(ip)}`),
@@ -80,5 +82,6 @@ export const sources = {
   /** Keys and folders that start with the prefix. */
   keys: (prefix: string) => polled<readonly string[]>(`/v1/kv/${segment(prefix)}?keys&separator=/&stale`),
   key: (key: string) => polled<KvShape>(`/v1/heddle/kv/${segment(key)}?stale`),
+  keyOwner: (key: string) => polled<KeyOwner>(`/v1/heddle/key-owner/${segment(key)}`),
   history: (key: string) => polled<readonly KvVersionShape[]>(`/v1/heddle/history/${segment(key)}?stale`),
 };

@@ -2,24 +2,26 @@
  * The page's one event stream (`api/ui/page-stream.ts`). It carries the feeds that mounted components use, and is
  * reopened when those change. A hidden tab has no stream, because browsers open only six connections per host.
  */
-import { batch, computed, signal } from "@preact/signals";
+import { batch, signal } from "@preact/signals";
 import { useLayoutEffect } from "preact/hooks";
 import { adjustClock, nowMs } from "./clock.ts";
 import { EventParser } from "./event-parser.ts";
-import type { Feed } from "./feed.ts";
+import type { StreamedFeed } from "./feed.ts";
 import { failureOf } from "./request.ts";
 import { token, tokenHeaders } from "./token.ts";
+
+type Followed = StreamedFeed<unknown>;
 
 /** Three heartbeats. */
 const silenceMsMax = 15_000;
 const retryMs = 2000;
 
 /** Number of components that use each feed. */
-const users = new Map<Feed<unknown>, number>();
-const followed = signal<readonly Feed<unknown>[]>([]);
+const users = new Map<Followed, number>();
+export const followed = signal<readonly Followed[]>([]);
 /** Changes whenever all data must be read again, because it was read with other rights. */
 let generation = 0;
-const generationOf = new WeakMap<Feed<unknown>, number>();
+const generationOf = new WeakMap<Followed, number>();
 let current: AbortController | undefined;
 let reopening: ReturnType<typeof setTimeout> | undefined;
 let lastContactMs = Date.now();
@@ -27,10 +29,8 @@ let lastContactMs = Date.now();
 /** Set while the stream is lost. */
 export const loss = signal<{ readonly sinceMs: number; readonly reason: string } | undefined>(undefined);
 
-export const isUpdating = computed(() => followed.value.some(({ isCurrent }) => !isCurrent.value));
-
 /** Keeps the feed current while the component is mounted, and returns it. */
-export function useFeed<F extends Feed<unknown> | undefined>(feed: F): F {
+export function useFeed<F extends Followed | undefined>(feed: F): F {
   useLayoutEffect(() => {
     if (!feed) return undefined;
     countUser(feed, 1);
@@ -44,21 +44,26 @@ export function startStream(): void {
   token.subscribe(forgetData);
 }
 
-export function forgetData(): void {
+/** Reads all feeds again. No event that is on its way arrives, because it may be older than a write of the page. */
+export function restartStream(): void {
   current?.abort();
+  reopen(0);
+}
+
+export function forgetData(): void {
+  restartStream();
   batch(() => {
     generation++;
     for (const feed of users.keys()) resetIfOutdated(feed);
   });
-  reopen(0);
 }
 
-function resetIfOutdated(feed: Feed<unknown>): void {
+function resetIfOutdated(feed: Followed): void {
   if (generationOf.get(feed) !== generation) feed.reset();
   generationOf.set(feed, generation);
 }
 
-function countUser(feed: Feed<unknown>, change: number): void {
+function countUser(feed: Followed, change: number): void {
   resetIfOutdated(feed);
   const count = (users.get(feed) ?? 0) + change;
   if (count > 0) users.set(feed, count);
@@ -85,7 +90,7 @@ async function open(): Promise<void> {
   reopen(retryMs);
 }
 
-function follow(feeds: readonly Feed<unknown>[]): void {
+function follow(feeds: readonly Followed[]): void {
   batch(() => {
     for (const feed of followed.peek()) if (!feeds.includes(feed)) feed.isCurrent.value = false;
     followed.value = feeds;
@@ -93,7 +98,7 @@ function follow(feeds: readonly Feed<unknown>[]): void {
 }
 
 /** Returns why the stream ended. */
-async function read(feeds: readonly Feed<unknown>[], replaced: AbortSignal): Promise<string> {
+async function read(feeds: readonly Followed[], replaced: AbortSignal): Promise<string> {
   const ending = new AbortController();
   replaced.addEventListener("abort", () => ending.abort());
   const watchSilence = () => setTimeout(() => ending.abort(), silenceMsMax);

@@ -1,10 +1,10 @@
 /** Networks, and how full their pools are. A pool is also full when no block is left for a node that needs one. */
 import type { ComponentChildren } from "preact";
-import type { FabricStatus } from "../../api/index.ts";
-import { count, formatNumber } from "../../base/text/index.ts";
+import type { CountedPool } from "../../api/index.ts";
+import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
 import { sources } from "../live/sources.ts";
-import { Facts, Heading, Section } from "../widgets/layout.tsx";
+import { Facts, Heading, Notice, Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
 import { LinkTo, Nothing, pairsOf, State, Tags } from "../widgets/text.tsx";
@@ -22,14 +22,46 @@ export function percentOf(share: number): string {
 interface PoolRow {
   readonly network: NetworkRecord;
   readonly cidr: string;
-  /** Absent until the status of the fabric has it. */
-  readonly use: FabricStatus["pools"][number] | undefined;
+  /** Absent for a shared network, if a tenant looks at it. */
+  readonly use: CountedPool | undefined;
 }
 
-function poolRows(networks: readonly NetworkRecord[]): PoolRow[] {
-  const uses = new Map(sources.fabric.value.value?.pools.map((use) => [`${use.network} ${use.pool}`, use]));
-  return networks.flatMap((network) =>
-    network.pools.map(({ cidr }) => ({ network, cidr, use: uses.get(`${network.name} ${cidr}`) })),
+interface PoolTableProps {
+  readonly networks: readonly NetworkRecord[];
+  /** Shows only the pools of this network. */
+  readonly only?: string;
+  readonly empty: ComponentChildren;
+}
+
+/** The figures are those of `heddle ipam show`. */
+export function PoolTable({ networks, only = "", empty }: PoolTableProps) {
+  return (
+    <Loaded feed={sources.pools(only)} what="the use of pools">
+      {(pools) => {
+        const uses = new Map(pools.map((use) => [`${use.network} ${use.pool}`, use]));
+        const rows = networks.flatMap((network) =>
+          network.pools.map(({ cidr }) => ({ network, cidr, use: uses.get(`${network.name} ${cidr}`) })),
+        );
+        const unobserved = [...new Set(rows.flatMap(({ use }) => use?.unobserved ?? []))];
+        const columns = only ? poolColumns : listColumns;
+        return (
+          <>
+            <Table
+              label={only ? "Pools" : "Networks"}
+              rows={rows}
+              columns={columns}
+              keyOf={keyOf}
+              empty={empty}
+            />
+            {unobserved.length > 0 && (
+              <Notice tone="idle">
+                The figures may lack the addresses of {someOf(unobserved)}, which sent no report.
+              </Notice>
+            )}
+          </>
+        );
+      }}
+    </Loaded>
   );
 }
 
@@ -37,9 +69,10 @@ const usedShare = ({ use }: PoolRow) => (use ? Number(use.used) / Number(use.siz
 
 function Meter(row: PoolRow) {
   const { use } = row;
-  if (!use) return <span class="muted">not observed</span>;
+  if (!use) return <Nothing />;
   const width = (share: number) => `${share > 0 ? Math.max(1.5, 100 * share) : 0}%`;
-  const isFull = use.state === "full" || use.free === "0";
+  const observed = sources.fabric.value.value?.pools.find(({ pool }) => pool === use.pool);
+  const isFull = observed?.state === "full" || use.free === "0";
   return (
     <span class="meter">
       <svg aria-hidden="true" class={isFull ? "bad" : undefined}>
@@ -83,18 +116,6 @@ const listColumns: readonly Column<PoolRow>[] = [
 
 const keyOf = ({ network, cidr }: PoolRow) => `${network.name} ${cidr}`;
 
-export function NetworkTable({
-  networks,
-  empty,
-}: {
-  networks: readonly NetworkRecord[];
-  empty: ComponentChildren;
-}) {
-  return (
-    <Table label="Networks" rows={poolRows(networks)} columns={listColumns} keyOf={keyOf} empty={empty} />
-  );
-}
-
 export function Networks() {
   const networks = sources.networks.value.value;
   const hint = (
@@ -109,7 +130,7 @@ export function Networks() {
         note={networks && `${count(networks.length, "network")}; the pale part of a bar is claimed by nodes`}
       />
       <Loaded feed={sources.networks} what="networks">
-        {(all) => <NetworkTable networks={all} empty={hint} />}
+        {(all) => <PoolTable networks={all} empty={hint} />}
       </Loaded>
       <Routes />
       <Problems problems={sources.fabric.value.value?.problems.filter(({ kind }) => kind === "pool") ?? []} />
@@ -150,6 +171,9 @@ export function NetworkView({ name }: { name: string }) {
 
 function Network(network: NetworkRecord) {
   const { name, backend, policy, separate, mtu, masquerade, advertise, labels, deny } = network;
+  // A tenant gets only the outline of a shared network.
+  if (!backend)
+    return <Facts facts={{ Isolation: policy, Pools: network.pools.map(({ cidr }) => cidr).join(", ") }} />;
   const ofPods = podPoliciesIn(name);
   const claimsOf = (pools: readonly PoolUse[]) =>
     pools.flatMap(({ pool, byNode }) => byNode.map((claim) => ({ ...claim, pool })));
@@ -170,7 +194,7 @@ function Network(network: NetworkRecord) {
         }}
       />
       <Section title="Pools">
-        <Table label="Pools" rows={poolRows([network])} columns={poolColumns} keyOf={keyOf} empty="" />
+        <PoolTable networks={[network]} only={name} empty="" />
       </Section>
       <Routes network={name} />
       <Policies

@@ -83,7 +83,6 @@ export function Nodes() {
       <Loaded feed={sources.nodes} what="nodes">
         {(all) => (
           <Table
-            key={`${show} ${filter}`}
             label="Nodes"
             rows={show === "failing" ? failing : found}
             columns={nodeColumns}
@@ -116,7 +115,6 @@ const pathColumns: readonly Column<PathRow>[] = [
     title: "To",
     cell: ({ to }) => <LinkTo view="nodes" name={to} />,
     order: ({ to }) => to,
-    class: "labelled",
   },
   { title: "Backend", cell: ({ ways }) => ways, class: "optional" },
   { title: "Since", cell: ({ sinceMs }) => <Time atMs={sinceMs} />, order: ({ sinceMs = 0 }) => sinceMs },

@@ -7,6 +7,7 @@ import { Filter, Heading, matcher } from "../widgets/layout.tsx";
 import { hiddenKinds, Loaded, RightsNote } from "../widgets/loaded.tsx";
 import { type Column, compareNames, Table } from "../widgets/table.tsx";
 import { Address, LinkTo, Output, pairsOf, rankOf, State, Tags, Time } from "../widgets/text.tsx";
+import { mayExplain } from "./search/dns-answer.tsx";
 import { Health, summaryOf } from "./services.tsx";
 
 export function worstFirst<T extends { status: string; node: string; id: string }>(rows: readonly T[]): T[] {
@@ -84,7 +85,7 @@ export function ServiceView({ name }: { name: string }) {
   return (
     <>
       <Heading title={<bdi>{name}</bdi>} note={instances.length > 0 && <Health of={summaryOf(instances)} />}>
-        <a href={href("search", "", { q: name })}>Explain its name</a>
+        {mayExplain.value && <a href={href("search", "", { q: name })}>Explain its name</a>}
         <a href={href("flows", "", { to: name })}>Flows to it</a>
         <Filter label="Filter instances" />
       </Heading>

@@ -109,7 +109,6 @@ export function Services() {
       <Loaded feed={sources.instances} what="services">
         {() => (
           <Table
-            key={`${show} ${filter}`}
             label="Services"
             rows={show === "failing" ? failing : found}
             columns={serviceColumns}

@@ -1,6 +1,7 @@
 /** Tenants, with their use, limits and problems. For the token of a tenant, its own takes the place of the first view. */
 
-import type { TenantOverview } from "../../base/tenancy/index.ts";
+import { quotaAmount } from "../../api/answers/index.ts";
+import type { QuotaName, TenantOverview } from "../../base/tenancy/index.ts";
 import { count, formatNumber } from "../../base/text/index.ts";
 import { sources } from "../live/sources.ts";
 import { Heading, Section } from "../widgets/layout.tsx";
@@ -70,10 +71,15 @@ const networkColumns: readonly Column<Network>[] = [
   { title: "Pools", cell: ({ pools }) => <Tags tags={pools} max={8} />, class: "wide" },
 ];
 
-const quotaColumns: readonly Column<Quota>[] = [
+const machineColumns: readonly Column<TenantOverview["machines"][number]>[] = [
+  { title: "Machine", cell: ({ name }) => <LinkTo view="nodes" name={name} /> },
+  { title: "State", cell: ({ alive }) => <State is={alive ? "alive" : "down"} />, class: "wide" },
+];
+
+const quotaColumns: readonly Column<Quota & { readonly name: QuotaName }>[] = [
   { title: "Quota", cell: ({ title }) => title },
-  { title: "Used", cell: ({ used }) => formatNumber(used), class: "number" },
-  { title: "Maximum", cell: ({ max }) => formatNumber(max), class: "number" },
+  { title: "Used", cell: ({ name, used }) => quotaAmount(name, used), class: "number" },
+  { title: "Maximum", cell: ({ name, max }) => quotaAmount(name, max), class: "number" },
   { title: "Usage", cell: (quota) => percentOf(shareOf(quota)), class: "wide" },
 ];
 
@@ -84,7 +90,7 @@ export function TenantView({ name }: { name: string }) {
     <>
       <Heading title={name} note={shown ? <Verdict {...shown} /> : "tenant"} />
       <Loaded feed={feed} what="the tenant" missing={<p class="empty">No tenant has this name.</p>}>
-        {({ problems, networks, quotas }) => (
+        {({ problems, networks, machines, quotas }) => (
           <>
             <TenantProblems problems={problems} />
             <Section title="Networks">
@@ -96,10 +102,15 @@ export function TenantView({ name }: { name: string }) {
                 empty="It has no network."
               />
             </Section>
+            {machines.length > 0 && (
+              <Section title="Machines">
+                <Table label="Machines" rows={machines} columns={machineColumns} keyOf={byName} empty="" />
+              </Section>
+            )}
             <Section title="Quotas">
               <Table
                 label="Quotas"
-                rows={Object.values(quotas)}
+                rows={Object.entries(quotas).map(([quota, use]) => ({ ...use, name: quota as QuotaName }))}
                 columns={quotaColumns}
                 keyOf={({ title }) => title}
                 empty=""

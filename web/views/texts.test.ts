@@ -9,15 +9,20 @@ test.each([
   ["a\tü\n", "text"],
   ["\ufeffa", "text"],
   ["a\r\nb\r\n", "crlf"],
-  ["a\r\nb\n", "base64"],
+  ["a\r\nb\n", "mixed"],
+  ["␍\r\n\n", "base64"],
   ["a\0", "base64"],
 ])("the value %j is edited as %s", (text, encoding) => {
   expect(textOf(Buffer.from(text)).encoding).toBe(encoding);
 });
 
+test.each(["backend web", "backend", "AP8N!", "AP9="])("%j is no Base64", (text) => {
+  expect(bytesOf({ encoding: "base64", text })).toBeUndefined();
+});
+
 test("a value survives a text area, which changes its line endings", async () => {
   const texts = fc
-    .array(fc.constantFrom("a", "\r", "\n", "\r\n", "\ufeff", "é"))
+    .array(fc.constantFrom("a", "\r", "\n", "\r\n", "\ufeff", "é", "␍"))
     .map((parts) => Buffer.from(parts.join("")));
   await fc.assert(
     fc.property(fc.oneof(fc.uint8Array(), texts), (bytes) => {

@@ -1,7 +1,7 @@
 /** The skeleton of a view: its heading, sections, lists of facts, notices and filters. */
 import type { ComponentChildren } from "preact";
 import { formatNumber } from "../../base/text/index.ts";
-import { route, setQuery } from "../frame/route.ts";
+import { route, setFilter } from "../frame/route.ts";
 import type { Tone } from "./text.tsx";
 
 interface TitledProps {
@@ -68,7 +68,7 @@ export function Filter({ label, name = "filter" }: { label: string; name?: strin
       spellcheck={false}
       autocapitalize="none"
       value={route.value.query[name] ?? ""}
-      onInput={({ currentTarget }) => setQuery({ [name]: currentTarget.value })}
+      onInput={({ currentTarget }) => setFilter({ [name]: currentTarget.value })}
     />
   );
 }
@@ -96,7 +96,7 @@ export function Choices({ name, choices }: { name: string; choices: readonly Cho
           key={value}
           type="button"
           aria-pressed={value === chosen}
-          onClick={() => setQuery({ [name]: value })}
+          onClick={() => setFilter({ [name]: value })}
         >
           {title}
           {count !== undefined && <span class="muted"> {formatNumber(count)}</span>}

@@ -1,33 +1,56 @@
-/** Shows the data of a feed, or why there is none: loading, denied and failed never look like an empty list. */
+/** Shows the data of a feed with its standing, or why there is none: loading, denied and failed never look like an empty list. */
 import type { ComponentChildren } from "preact";
 import type { SourceFailure } from "../../api/index.ts";
 import { askForToken, FirstTokenHint } from "../frame/token-dialog.tsx";
-import type { Feed } from "../live/feed.ts";
+import { Answer } from "../live/answer.ts";
+import type { StreamedFeed } from "../live/feed.ts";
 import { mayHide, type Resource } from "../live/rights.ts";
 import { sources } from "../live/sources.ts";
-import { loss, useFeed } from "../live/stream.ts";
+import { hasTokenEnded, tenant, useStanding } from "../live/standing.ts";
+import { useFeed } from "../live/stream.ts";
 import { token } from "../live/token.ts";
 import { Notice } from "./layout.tsx";
+import { Time } from "./text.tsx";
 
 interface LoadedProps<T> {
-  readonly feed: Feed<T>;
-  /** Object of "read", for example `networks`. */
+  readonly feed: StreamedFeed<T> | Answer<T>;
+  /** Object of "read", for example `networks`. For an answer it completes "Cannot …". */
   readonly what: string;
   /** Shown for status 404. */
   readonly missing?: ComponentChildren;
+  /** Shows nothing while the feed loads. */
+  readonly isQuiet?: boolean;
   readonly children: (value: T) => ComponentChildren;
 }
 
-export function Loaded<T>({ feed, what, missing, children }: LoadedProps<T>) {
-  useFeed(feed);
+export function Loaded<T>({ feed, what, missing, isQuiet, children }: LoadedProps<T>) {
+  const isAnswer = feed instanceof Answer;
+  useFeed(isAnswer ? undefined : feed);
+  const standing = useStanding(feed);
   const value = feed.value.value;
-  const failure = feed.failure.value;
-  if (failure?.status === 404 && missing !== undefined) return <>{missing}</>;
-  if (value === undefined && !failure) return <p class="empty">{loss.value ? "Not loaded." : "Loading…"}</p>;
+  const isMissing = feed.isMissing.value && missing !== undefined;
+  const isKnown = isMissing || value !== undefined;
+  const failure = isMissing && feed.failure.value?.status === 404 ? undefined : feed.failure.value;
+  if (!isKnown && !failure)
+    return isQuiet ? null : <p class="empty">{standing === "old" ? "Not loaded." : "Loading…"}</p>;
   return (
     <>
-      {failure && <Failure failure={failure} action={`${value === undefined ? "read" : "update"} ${what}`} />}
-      {value !== undefined && <div class={failure ? "stack outdated" : "stack"}>{children(value)}</div>}
+      {failure && (
+        <Failure failure={failure} action={isAnswer ? what : `${isKnown ? "update" : "read"} ${what}`} />
+      )}
+      {isKnown && (
+        <div class="stack loaded" data-standing={standing}>
+          {isAnswer && (
+            <p class="muted">
+              Asked <Time atMs={feed.askedAtMs.value} />.{" "}
+              <button type="button" class="link" onClick={() => void feed.ask()}>
+                Ask again
+              </button>
+            </p>
+          )}
+          {value === undefined ? missing : children(value)}
+        </div>
+      )}
     </>
   );
 }
@@ -58,7 +81,7 @@ export function Failure({ failure, action }: { failure: SourceFailure; action: s
 export function hiddenKinds(...resources: readonly Resource[]): readonly Resource[] {
   const rights = sources.rights.value.value;
   // A tenant sees all that exists for it.
-  return rights && rights.tenant === undefined
+  return rights && tenant.value === undefined
     ? resources.filter((resource) => mayHide(rights, resource))
     : [];
 }
@@ -73,8 +96,8 @@ export function RightsNote({ kinds }: { kinds: readonly Resource[] }) {
   );
 }
 
-function TokenButton() {
-  if (sources.rights.value.value?.tenant !== undefined) return null;
+export function TokenButton() {
+  if (tenant.value !== undefined && !hasTokenEnded.value) return null;
   return (
     <button type="button" class="link" onClick={askForToken}>
       {token.value === "" ? "Enter a token" : "Use another token"}

@@ -1,19 +1,20 @@
-/** A sortable table that draws one page of its rows, so that its cost does not depend on their number. */
-import { useSignal } from "@preact/signals";
+/** A sortable table that draws one page of its rows, so that its cost does not depend on their number. Order and page are part of the address. */
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { formatNumber } from "../../base/text/index.ts";
+import { route, setQuery } from "../frame/route.ts";
 
 export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. */
   readonly order?: (row: Row) => string | number;
-  /** Any of `number` (aligned right), `age`, `wide` (takes the spare width), and on a phone `optional` (hidden) and `labelled`. */
+  /** Any of `number` (aligned right), `age`, `wide` (takes the spare width), and on a phone `optional` (hidden) and `labelled` (also as the first column). */
   readonly class?: string;
 }
 
 interface TableProps<Row> {
+  /** Unique within a view. */
   readonly label: string;
   /** In their default order. */
   readonly rows: readonly Row[];
@@ -28,9 +29,10 @@ interface TableProps<Row> {
 export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 export function Table<Row>({ label, rows, columns, keyOf, empty, pageRows = 50 }: TableProps<Row>) {
-  const sorting = useSignal<{ readonly title: string; readonly sign: number } | undefined>(undefined);
-  const page = useSignal(0);
-  const { title: sortedBy, sign = 1 } = sorting.value ?? {};
+  const name = label.toLowerCase().replaceAll(" ", "-");
+  const { [`${name}.order`]: ordering = "", [`${name}.page`]: page } = route.value.query;
+  const sortedBy = ordering.replace(/^-/, "");
+  const sign = ordering === sortedBy ? 1 : -1;
   const sorted = useMemo(() => {
     const order = columns.find(({ title }) => title === sortedBy)?.order;
     return order ? rows.toSorted((a, b) => sign * compare(order(a), order(b))) : rows;
@@ -38,16 +40,12 @@ export function Table<Row>({ label, rows, columns, keyOf, empty, pageRows = 50 }
   if (rows.length === 0) return <p class="empty">{empty}</p>;
 
   const lastPage = Math.ceil(rows.length / pageRows) - 1;
-  const shownPage = Math.min(page.value, lastPage);
+  const shownPage = Math.min(Math.max(Math.trunc(Number(page)) - 1 || 0, 0), lastPage);
   const first = shownPage * pageRows;
   const shown = sorted.slice(first, first + pageRows);
-  const sortBy = (title: string) => {
-    sorting.value = { title, sign: title === sortedBy ? -sign : 1 };
-    page.value = 0;
-  };
-  const turn = (by: number) => () => {
-    page.value = shownPage + by;
-  };
+  const sortBy = (title: string) =>
+    setQuery({ [`${name}.order`]: title === ordering ? `-${title}` : title, [`${name}.page`]: "" });
+  const turn = (by: number) => () => setQuery({ [`${name}.page`]: String(shownPage + by + 1) });
   const direction = sign > 0 ? "ascending" : "descending";
   return (
     <div class="table">

@@ -1,5 +1,6 @@
 /** Conversations as a table, and the notes about nodes whose flows are missing from it. */
 import type { Flow, FlowEnd, Flows } from "../../../api/index.ts";
+import { joinHostPort } from "../../../base/addr/index.ts";
 import { count, formatNumber } from "../../../base/text/index.ts";
 import { href } from "../../frame/route.ts";
 import { Notice } from "../../widgets/layout.tsx";
@@ -58,7 +59,10 @@ function Decision(flow: Flow) {
     ].filter(Boolean);
     return notes.length > 0 ? <span class="muted">{notes.join(" · ")}</span> : null;
   }
-  const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
+  const trace = {
+    from: from.address,
+    to: protocol === "tcp" && port ? joinHostPort(to.address, port) : to.address,
+  };
   return (
     <>
       {policies[0] !== undefined && (
@@ -88,13 +92,11 @@ const columns: readonly Column<Conversation>[] = [
     title: "From",
     cell: ({ flows }) => <End ends={flows.map(({ from }) => from)} />,
     order: ({ latest }) => nameOf(latest.from),
-    class: "labelled",
   },
   {
     title: "To",
     cell: (conversation) => <Destination {...conversation} />,
     order: ({ latest }) => destinationOf(latest),
-    class: "labelled",
   },
   {
     title: "Port",

@@ -1,7 +1,7 @@
 /** Allowed and refused connections of all nodes. The nodes read allowed ones only while this view is visible. */
 import type { Flow } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { href, route, setQuery } from "../../frame/route.ts";
+import { href, route, setFilter } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
 import { Choices, Heading } from "../../widgets/layout.tsx";
 import { Loaded } from "../../widgets/loaded.tsx";
@@ -39,7 +39,7 @@ export function Flows() {
   };
   const apply = (form: HTMLFormElement) => {
     const data = new FormData(form);
-    setQuery(Object.fromEntries(fields.map(({ name }) => [name, String(data.get(name)).trim()])));
+    setFilter(Object.fromEntries(fields.map(({ name }) => [name, String(data.get(name)).trim()])));
   };
   return (
     <>

@@ -1,21 +1,16 @@
-/** Unsaved changes of keys. They survive a visit to another view, and the browser asks before it closes the tab. */
-import { signal } from "@preact/signals";
+/** Unsaved changes of keys. They end with their tab, so the browser asks before it leaves the page. */
+import { Kept } from "../../live/kept.ts";
 import type { ValueText } from "./value-text.ts";
 
 export interface Draft extends ValueText {
   /** Revision that the user saw when the change began; 0 for a new key. */
   readonly cas: number;
+  /** The value of a write whose outcome is unknown, as Base64. */
+  readonly sent?: string | undefined;
 }
 
-export const drafts = signal<ReadonlyMap<string, Draft>>(new Map());
+export const drafts = new Kept<Draft>("drafts");
 
-const askFirst = (event: Event) => event.preventDefault();
-
-export function setDraft(key: string, draft: Draft | undefined): void {
-  const all = new Map(drafts.peek());
-  if (draft) all.set(key, draft);
-  else all.delete(key);
-  drafts.value = all;
-  if (all.size > 0) addEventListener("beforeunload", askFirst);
-  else removeEventListener("beforeunload", askFirst);
+export function guardDrafts(): void {
+  addEventListener("beforeunload", (event) => drafts.all.peek().size > 0 && event.preventDefault());
 }

@@ -7,15 +7,15 @@ import { Section } from "../../widgets/layout.tsx";
 import { Loaded } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
 import { Output, Time } from "../../widgets/text.tsx";
-import { setDraft } from "./drafts.ts";
+import { drafts } from "./drafts.ts";
 import { fromBase64, textOf } from "./value-text.ts";
 
 /** `revision` is the key's current one; 0 if it does not exist. */
 export function History({ name, revision }: { name: string; revision: number }) {
-  const rules = useFeed(sources.historyRules).value.value ?? [];
-  const rule = rules.findLast(({ prefix }) => name.startsWith(prefix));
+  const rules = useFeed(sources.historyRules).value.value;
+  const rule = rules?.findLast(({ prefix }) => name.startsWith(prefix));
   const restore = (value: string) => {
-    setDraft(name, { ...textOf(fromBase64(value)), cas: revision });
+    drafts.set(name, { ...textOf(fromBase64(value)), cas: revision });
     document.querySelector("textarea")?.focus();
   };
   const columns: readonly Column<KvVersionShape>[] = [
@@ -53,7 +53,7 @@ export function History({ name, revision }: { name: string; revision: number }) 
             rows={versions}
             columns={columns}
             keyOf={(version) => String(version.revision)}
-            empty={rule ? "No versions yet." : hint}
+            empty={rule || !rules ? "No versions yet." : hint}
             pageRows={10}
           />
         )}

@@ -1,10 +1,10 @@
 /** The key/value store, one folder at a time. A subject that ends with a slash is a folder, unless `?key` is set. */
 import { Fragment } from "preact";
+import type { KvShape } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { href, route } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
-import { useFeed } from "../../live/stream.ts";
-import { Filter, Heading, matcher } from "../../widgets/layout.tsx";
+import { Filter, Heading, matcher, Notice } from "../../widgets/layout.tsx";
 import { hiddenKinds, Loaded, RightsNote } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
 import { State } from "../../widgets/text.tsx";
@@ -18,24 +18,37 @@ export function Keys({ name }: { name: string }) {
 }
 
 function Key({ name }: { name: string }) {
-  const feed = useFeed(sources.key(name));
-  const entry = feed.value.value;
-  const isMissing = feed.failure.value?.status === 404;
+  const feed = sources.key(name);
+  const draw = (entry?: KvShape) => (
+    <>
+      <Editor name={name} entry={entry} />
+      <History name={name} revision={entry?.modifyRevision ?? 0} />
+    </>
+  );
   return (
     <>
       <Heading title={<Path name={name} />} />
-      {!isMissing && (
-        <Loaded feed={feed} what="this key">
-          {() => null}
-        </Loaded>
-      )}
-      {(entry || isMissing) && (
-        <>
-          <Editor name={name} entry={entry} />
-          <History name={name} revision={entry?.modifyRevision ?? 0} />
-        </>
-      )}
+      <Loaded feed={feed} what="this key" missing={draw()}>
+        {draw}
+      </Loaded>
     </>
+  );
+}
+
+function Drafts() {
+  const names = [...drafts.all.value.keys()].sort();
+  if (names.length === 0) return null;
+  return (
+    <Notice tone="warn">
+      <span class="list">
+        <strong>Unsaved changes:</strong>
+        {names.map((name) => (
+          <a key={name} class="address" href={keyHref(name)}>
+            <bdi>{name}</bdi>
+          </a>
+        ))}
+      </span>
+    </Notice>
   );
 }
 
@@ -69,6 +82,7 @@ function Folder({ prefix }: { prefix: string }) {
           <button type="submit">Create</button>
         </form>
       </Heading>
+      <Drafts />
       <RightsNote kinds={hidden} />
       <Loaded feed={feed} what="keys" missing={<p class="empty">{none}</p>}>
         {(all) => (
@@ -102,7 +116,7 @@ export function KeyTable({
           <a class="address" href={isFolder(name) ? href("keys", name) : keyHref(name)}>
             <bdi>{name.slice(prefix.length) || name}</bdi>
           </a>{" "}
-          {drafts.value.has(name) && <State is="warning">unsaved</State>}
+          {drafts.all.value.has(name) && <State is="warning">unsaved</State>}
         </>
       ),
       class: "wide",

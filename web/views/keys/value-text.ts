@@ -2,11 +2,11 @@
  * Converts between the bytes of a value and the text of an editor.
  *
  * Always holds: `bytesOf(textOf(bytes))` equals `bytes`. A text area changes every line ending to LF, so CRLF is restored,
- * and a value with mixed endings, control characters or invalid UTF-8 is edited as Base64.
+ * and with mixed endings each CR is shown as `␍`. A value with control characters or invalid UTF-8 is edited as Base64.
  */
 
 export interface ValueText {
-  readonly encoding: "text" | "crlf" | "base64";
+  readonly encoding: "text" | "crlf" | "mixed" | "base64";
   readonly text: string;
 }
 
@@ -16,18 +16,27 @@ export function textOf(bytes: Uint8Array): ValueText {
   if (text !== undefined && isPlain(text)) return { encoding: "text", text };
   if (text !== undefined && !/(?<!\r)\n/.test(text) && isPlain(text.replaceAll("\r\n", "\n")))
     return { encoding: "crlf", text: text.replaceAll("\r\n", "\n") };
-  return { encoding: "base64", text: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) };
+  if (text !== undefined && !text.includes("␍") && isPlain(text.replaceAll("\r", "")))
+    return { encoding: "mixed", text: text.replaceAll("\r", "␍") };
+  return { encoding: "base64", text: toBase64(bytes) };
 }
 
-/** Returns undefined for invalid Base64. */
+/** Returns undefined for invalid Base64. `atob` alone would also accept most words, with their spaces. */
 export function bytesOf({ encoding, text }: ValueText): Uint8Array<ArrayBuffer> | undefined {
-  if (encoding !== "base64")
-    return new TextEncoder().encode(encoding === "crlf" ? text.replaceAll("\n", "\r\n") : text);
+  if (encoding !== "base64") {
+    const lines = encoding === "crlf" ? text.replaceAll("\n", "\r\n") : text;
+    return new TextEncoder().encode(encoding === "mixed" ? text.replaceAll("␍", "\r") : lines);
+  }
   try {
-    return fromBase64(text);
+    const bytes = fromBase64(text);
+    return toBase64(bytes) === text.replaceAll("\n", "") ? bytes : undefined;
   } catch {
     return undefined;
   }
+}
+
+export function toBase64(bytes: Uint8Array): string {
+  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 }
 
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {

@@ -5,7 +5,7 @@
 import type { FabricProblem, FabricStatus, ProcessStatus } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { sources } from "../../live/sources.ts";
-import { loss } from "../../live/stream.ts";
+import { standingOf } from "../../live/standing.ts";
 import { Heading, Notice, Section } from "../../widgets/layout.tsx";
 import { hiddenKinds, Loaded } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
@@ -20,21 +20,20 @@ export function problemCount({ problemCounts }: FabricStatus): number {
 }
 
 export function Now() {
-  const { value, failure, isCurrent } = sources.fabric;
+  const { value, failure } = sources.fabric;
   const status = value.value;
-  const isKnown = status !== undefined && status.state !== "unknown" && !failure.value && !loss.value;
+  const standing = standingOf(sources.fabric);
   const isPartial = failure.value !== undefined || status?.state === "unknown";
   const observed = status && (
     <>
       seen by {status.observedBy}, <Time atMs={status.observedAtMs} />
     </>
   );
-  const isLoading = !isCurrent.value && !loss.value;
   const title =
-    isKnown && !isLoading ? (
+    status && !isPartial && standing === "live" ? (
       <Verdict {...status} />
     ) : (
-      <State is="unknown">{isLoading ? "Looking…" : "State unknown"}</State>
+      <State is="unknown">{standing === "updating" ? "Looking…" : "State unknown"}</State>
     );
   return (
     <>

@@ -114,12 +114,20 @@ function figuresOf({
   ];
 }
 
+/** The subjects of the section "Not observed" name kinds of facts. Without its store, a server observes nothing else. */
+function isUnobserved({ store, unobserved }: FabricStatus, [kind]: Figure["kinds"]): boolean {
+  if (store.state === "lost") return kind !== "store";
+  return unobserved.some(({ subject }) => new RegExp(`\\b${kind}s?\\b`).test(subject));
+}
+
 export function Overview({ status }: { status: FabricStatus }) {
   return (
     <div class="figures">
       {figuresOf(status).map(({ title, link, kinds, value, unit, unobserved = 0, isAffected }) => {
         const isBroken = kinds.some((kind) => status.problemCounts[kind]);
-        const unbroken = value === undefined || unobserved > 0 ? "unknown" : isAffected ? "warning" : "ok";
+        const isUnseen = isUnobserved(status, kinds);
+        const unbroken =
+          value === undefined || unobserved > 0 || isUnseen ? "unknown" : isAffected ? "warning" : "ok";
         return (
           <a key={title} href={link}>
             <State is={isBroken ? "failed" : unbroken}>{title}</State>
@@ -127,6 +135,7 @@ export function Overview({ status }: { status: FabricStatus }) {
             <span class="muted">
               {value === undefined ? "none seen" : unit}
               {unobserved > 0 && `, ${formatNumber(unobserved)} unknown`}
+              {isUnseen && unobserved === 0 && value !== undefined && ", not all observed"}
             </span>
           </a>
         );

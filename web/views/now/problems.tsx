@@ -1,13 +1,12 @@
 /** A list of problems, each with its kind, cause, age and fix, and a link to the view that shows more. */
-import { useSignal } from "@preact/signals";
 import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
 import { count, splitHeadline } from "../../../base/text/index.ts";
-import { href } from "../../frame/route.ts";
+import { href, route, setQuery } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
 import { Fix, Output, State, Time } from "../../widgets/text.tsx";
 
-/** `view` shows the subject if `isNamed`, and otherwise a list that contains it. */
-const kinds: Readonly<Record<ProblemKind, { title: string; view?: string; isNamed?: true }>> = {
+/** `view` shows the subject if `isNamed`, and otherwise a list that contains it. Without a title, the subject is one. */
+const kinds: Readonly<Record<ProblemKind, { title?: string; view?: string; isNamed?: true }>> = {
   store: { title: "Store", view: "nodes" },
   server: { title: "Server", view: "nodes" },
   certificate: { title: "Certificate", view: "nodes" },
@@ -19,9 +18,11 @@ const kinds: Readonly<Record<ProblemKind, { title: string; view?: string; isName
   pool: { title: "Full pool", view: "networks" },
   names: { title: "DNS" },
   backup: { title: "Backup" },
-  component: { title: "Component" },
+  component: {},
   check: { title: "Failing check", view: "services", isNamed: true },
 };
+
+const ofRoutes: (typeof kinds)[ProblemKind] = { title: "Route", view: "networks" };
 
 /** Number of problems of one kind that are shown at first, so that one outage does not hide another. */
 const shownPerKind = 5;
@@ -32,15 +33,14 @@ export function Problems({ problems }: { problems: readonly FabricProblem[] }) {
   return (
     <ul class="problems" aria-label="Problems">
       {groups.map(([kind, group]) => (
-        <Group key={kind} problems={group} />
+        <Group key={kind} name={`${kind}.problems`} problems={group} />
       ))}
     </ul>
   );
 }
 
-function Group({ problems }: { problems: readonly FabricProblem[] }) {
-  const isOpen = useSignal(false);
-  const shown = isOpen.value ? problems : problems.slice(0, shownPerKind);
+function Group({ name, problems }: { name: string; problems: readonly FabricProblem[] }) {
+  const shown = route.value.query[name] ? problems : problems.slice(0, shownPerKind);
   return (
     <>
       {shown.map((problem) => (
@@ -48,7 +48,7 @@ function Group({ problems }: { problems: readonly FabricProblem[] }) {
       ))}
       {shown.length < problems.length && (
         <li>
-          <button type="button" class="link" onClick={() => (isOpen.value = true)}>
+          <button type="button" class="link" onClick={() => setQuery({ [name]: "all" })}>
             Show {count(problems.length - shown.length, "more problem")} of this kind
           </button>
         </li>
@@ -57,9 +57,10 @@ function Group({ problems }: { problems: readonly FabricProblem[] }) {
   );
 }
 
-function Problem({ kind, subject, node, summary, fix, sinceMs, output }: FabricProblem) {
+function Problem({ code, kind, subject, node, summary, fix, sinceMs, output }: FabricProblem) {
   // A newer server may know more kinds.
-  const { title, view, isNamed } = kinds[kind] ?? { title: kind };
+  const known = /^route-/.test(code) ? ofRoutes : kinds[kind];
+  const { title = subject.replace(/^./, (first) => first.toUpperCase()), view, isNamed } = known ?? {};
   const checks = sources.fabric.value.value?.checks.failing;
   // The subject of a node's own check is no service.
   const hasView =

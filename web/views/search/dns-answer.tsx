@@ -1,11 +1,15 @@
 /** The answer of this node's DNS server for a name, with the reason for each instance: `heddle explain`. */
+import { computed } from "@preact/signals";
+import { useLayoutEffect } from "preact/hooks";
 import { formatDuration } from "../../../base/text/index.ts";
 import type { ExplainedInstance, Explanation } from "../../../dns/index.ts";
-import { route } from "../../frame/route.ts";
-import { keyOnNode } from "../../live/sources.ts";
-import { useAnswer } from "../../live/use-answer.ts";
+import { route, visits } from "../../frame/route.ts";
+import { useAnswer } from "../../live/answer.ts";
+import { request } from "../../live/request.ts";
+import { keyOnNode, sources } from "../../live/sources.ts";
+import { isOperator } from "../../live/standing.ts";
 import { Choices, Notice, Section } from "../../widgets/layout.tsx";
-import { Failure } from "../../widgets/loaded.tsx";
+import { Loaded } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
 import { Address, LinkTo, Output, State, type Tone } from "../../widgets/text.tsx";
 
@@ -45,27 +49,32 @@ const columns: readonly Column<ExplainedInstance>[] = [
 
 const types = ["A", "AAAA", "SRV", "TXT"].map((title, at) => ({ title, value: at === 0 ? "" : title }));
 
-/** Asks once instead of following the route, because a name outside Heddle's domains goes to other DNS servers. */
+/** An explanation needs an agent, and the same right as its status. */
+export const mayExplain = computed(
+  () => isOperator.value && (sources.process.value.value?.mode ?? "server") !== "server",
+);
+
+/** Asks at each search instead of following the route, because a name outside Heddle's domains goes to other DNS servers. */
 export function DnsAnswer({ name }: { name: string }) {
   const path = `/v1/heddle/explain?${new URLSearchParams({ name, type: route.value.query["type"] || "A" })}`;
-  const outcome = useAnswer<Explanation>(path);
-  const { body, failure } = outcome ?? {};
+  const answer = useAnswer(path, () => request<Explanation>("GET", path));
+  useLayoutEffect(() => void answer.ask(), [answer, visits.value]);
   return (
     <Section title="DNS" note={name} actions={<Choices name="type" choices={types} />}>
-      {!outcome && <p class="empty">Loading…</p>}
-      {failure?.code === "API_NO_AGENT" ? (
+      {answer.failure.value?.code === "API_NO_AGENT" ? (
         <Notice tone="idle">
           A server answers no DNS queries. Open this page on any node to have names explained.
         </Notice>
       ) : (
-        failure && <Failure failure={failure} action="explain this name" />
+        <Loaded feed={answer} what="explain this name">
+          {(body) => <Explained {...body} />}
+        </Loaded>
       )}
-      {body && <Answer {...body} />}
     </Section>
   );
 }
 
-function Answer({ reply, choices, ttl, staleForMs, hidden = [] }: Explanation) {
+function Explained({ reply, choices, ttl, staleForMs, hidden = [] }: Explanation) {
   const instances = choices.flatMap((choice, at) =>
     choice.instances.map((instance) => ({ ...instance, at })),
   );

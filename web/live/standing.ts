@@ -17,10 +17,12 @@ export type Standing = (typeof standings)[number];
 
 const { rights } = sources;
 
-/** Any known token may read its rights, so only an unknown one is refused. */
 export const hasTokenEnded = computed(() => {
   const { expiresAtMs = Number.POSITIVE_INFINITY } = rights.value.value ?? {};
-  return token.value !== "" && (rights.failure.value?.status === 403 || nowMs.value > expiresAtMs);
+  return (
+    token.value !== "" &&
+    (rights.failure.value?.code === "REGISTRY_TOKEN_UNKNOWN" || nowMs.value > expiresAtMs)
+  );
 });
 
 /** The rights are read from a server's memory, so only an outage makes that fail. */

@@ -121,7 +121,11 @@ export function KeyTable({
       ),
       class: "wide",
     },
-    { title: "Kind", cell: (name) => <span class="muted">{isFolder(name) ? "folder" : "key"}</span> },
+    {
+      title: "Kind",
+      cell: (name) => <span class="muted">{isFolder(name) ? "folder" : "key"}</span>,
+      class: "optional",
+    },
   ];
   const rows = [...names.filter(isFolder), ...names.filter((name) => !isFolder(name))];
   return <Table label="Keys" rows={rows} columns={columns} keyOf={(name) => name} empty={empty} />;

@@ -39,7 +39,10 @@ function figuresOf({
   const degraded = nodes.filter(({ state }) => state === "degraded").length;
   const has = (list: readonly { state: string }[], ...states: readonly string[]) =>
     list.some(({ state }) => states.includes(state));
-  const fullest = Math.max(...pools.map(({ used, size }) => Number(used) / Number(size)));
+  // Addresses in quarantine fill a pool too.
+  const fullest = Math.max(
+    ...pools.map(({ free, size }) => Number(BigInt(size) - BigInt(free)) / Number(size)),
+  );
   const optional: readonly Figure[] = [
     {
       title: "BGP sessions",

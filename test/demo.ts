@@ -3,7 +3,7 @@
  * by CNI, VXLAN between them, a name with a health check, and a key. Exits with status 0 only if every step
  * succeeded.
  *
- * `npm run demo -- --stay [--port PORT]`: keeps a larger fabric up, with its web page on this machine's loopback.
+ * `npm run demo -- --stay [--port PORT]`: keeps a larger fabric up, with a tenant, and its web page on this machine's loopback.
  */
 
 import { parseArgs } from "node:util";

@@ -1,9 +1,12 @@
 /**
  * The fabric of the demo that stays up: a small shop on three hosts. Each host runs a server and an agent, and the first
- * one also etcd. The containers call each other once a second, so that there are flows to see.
+ * one also etcd. The containers call each other once a second, so that there are flows to see. The tenant `physics` has
+ * two containers of its own. A tenant needs ACLs, so the agents give their loopback clients a default token with all rights.
  *
  *     proxy → web → api → db, cache          h1, h2 ── router ── h3
+ *     notebook → results
  */
+import { randomUUID } from "node:crypto";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CniRuntime } from "../lab/cni-runtime.ts";
@@ -19,7 +22,13 @@ const services = {
   api: { port: 9000, hosts: ["h2", "h3"], calls: ["db", "cache"] },
   db: { port: 5432, hosts: ["h1"], calls: [] },
   cache: { port: 6379, hosts: ["h2"], calls: [] },
+  notebook: { port: 8888, hosts: ["h1"], calls: ["results"] },
+  results: { port: 5432, hosts: ["h2"], calls: [] },
 } as const;
+
+const tenant = "physics";
+const ofTenant: readonly Service[] = ["notebook", "results"];
+const networkOf = (service: Service) => (ofTenant.includes(service) ? tenant : "shop");
 
 export type Service = keyof typeof services;
 
@@ -41,34 +50,48 @@ export class Shop {
   readonly h3 = this.lab.addHost("h3", 2);
   readonly hosts = [this.h1, this.h2, this.h3];
   readonly workloads = new Map<string, Workload>();
+  readonly adminToken = randomUUID();
+  tenantToken = "";
+  readonly #tokenFile = join(this.lab.directory, "admin.token");
+  #etcdProcess: Background | undefined;
   readonly #servers = new Map<Host, Background>();
   readonly #etcd = `http://${this.h1.address}:2379`;
 
   async startFabric(): Promise<void> {
     const listen = ["--listen-client-urls", this.#etcd, "--advertise-client-urls", this.#etcd];
-    this.h1.start(["etcd", "--data-dir", join(this.lab.directory, "etcd"), ...listen]);
+    writeFileSync(this.#tokenFile, this.adminToken, { mode: 0o600 });
+    this.#etcdProcess = this.h1.start(["etcd", "--data-dir", join(this.lab.directory, "etcd"), ...listen]);
     await waitFor("etcd", () => this.h1.run(["curl", "-sf", `${this.#etcd}/health`]).includes("true"));
     for (const host of this.hosts) await this.startServer(host);
     const { token } = JSON.parse(this.heddle("token", "create", "--uses", "3", "--json"));
-    const joining = joinLine(this.hosts, token);
+    const joining = [...joinLine(this.hosts, token), "--acl-token-file", this.#tokenFile];
     await Promise.all(
       this.hosts.map((host) => ready(startProcess(host, "agent", "--no-docker", ...joining))),
     );
     this.heddle("network", "create", "shop", "--pool", "10.90.0.0/22", "fd90::/64");
     this.heddle("network", "create", "jobs", "--pool", "10.91.0.0/29", "--block-prefix", "30");
+    const added = this.heddle("tenant", "add", tenant, "--pool", "10.92.0.0/22", "--quota", "key-bytes=1MiB");
+    this.tenantToken = /HEDDLE_TOKEN=(\S+)/.exec(added)?.[1] ?? "";
     for (const host of this.hosts)
       host.run(host.heddle("cni", "install", "--bin-dir", host.binDir, "--conf-dir", host.confDir));
   }
 
   async startServer(host: Host): Promise<void> {
     const listen = ["--grpc", `${host.address}:8502`, "--http", "127.0.0.1:8510"];
-    const server = startProcess(host, "server", "--store", `etcd:${this.#etcd}`, ...listen);
+    const acl = ["--acl", "deny", "--acl-initial-token-file", this.#tokenFile];
+    const server = startProcess(host, "server", "--store", `etcd:${this.#etcd}`, ...listen, ...acl);
     this.#servers.set(host, server);
     await ready(server);
   }
 
   async killServer(host: Host): Promise<void> {
     await this.#servers.get(host)?.killHard();
+  }
+
+  /** Returns a function that resumes it. */
+  pauseStore(): () => void {
+    this.#etcdProcess?.kill("SIGSTOP");
+    return () => this.#etcdProcess?.kill("SIGCONT");
   }
 
   async startServices(): Promise<void> {
@@ -78,10 +101,12 @@ export class Shop {
     }
     this.admit("db", ["api"]);
     this.admit("api", ["web"]);
+    this.admit("results", ["notebook"]);
     for (const workload of this.workloads.values()) this.#startCalls(workload);
     this.#put("heddle/history-rules/shop/?versions=16", "");
     this.#put("kv/shop/banner", "Closed for stocktaking");
     this.#put("kv/shop/banner", "Free shipping this week");
+    this.#put(`kv/${tenant}/run`, "42");
     this.#put("kv/shop/api/settings", JSON.stringify({ pageSize: 50, currency: "EUR" }, null, 2));
   }
 
@@ -90,13 +115,17 @@ export class Shop {
     return this.h1.run(this.h1.heddle(...args));
   }
 
-  /** Applies the policy that admits only these callers to a service. */
-  admit(service: Service, callers: readonly Service[]): void {
+  /** Applies the policy that admits only these callers to a service. In audit mode it only reports the others. */
+  admit(service: Service, callers: readonly Service[], mode?: "audit"): void {
     const from = callers.map((app) => ({ podSelector: { matchLabels: { app } } }));
     const policy = {
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",
-      metadata: { name: service, namespace: "shop" },
+      metadata: {
+        name: service,
+        namespace: networkOf(service),
+        ...(mode && { annotations: { "heddle.io/mode": mode } }),
+      },
       spec: {
         podSelector: { matchLabels: { app: service } },
         ingress: [{ from, ports: [{ port: services[service].port }] }],
@@ -116,13 +145,21 @@ export class Shop {
     const { port } = services[service];
     const container = host.addContainer(name);
     const args = `IgnoreUnknown=1;K8S_POD_NAME=${name};app=${service}`;
-    const { ips = [] } = await this.runtime(host, "shop").add({ ...container.attachment, args });
+    const { ips = [] } = await this.runtime(host, networkOf(service)).add({ ...container.attachment, args });
     const address = ips.find((ip) => ip.address.includes("."))?.address.split("/")[0] ?? "";
     const root = mkdtempSync(join(this.lab.directory, "www-"));
     writeFileSync(join(root, "health"), "ok\n");
     container.serveHttp(port, root);
     const check = { HTTP: `http://${address}:${port}/health`, Interval: "2s" };
-    const instance = { ID: name, Name: service, Address: address, Port: port, Tags: ["v1"], Check: check };
+    const prefix = ofTenant.includes(service) ? `${tenant}-` : "";
+    const instance = {
+      ID: prefix + name,
+      Name: prefix + service,
+      Address: address,
+      Port: port,
+      Tags: ["v1"],
+      Check: check,
+    };
     this.#put("agent/service/register", JSON.stringify(instance), host);
     this.workloads.set(name, { service, container, address, root });
   }

@@ -42,7 +42,7 @@ export async function stayUp(port: string, socket: string): Promise<boolean> {
     await ready(shop.h1.start([...relay, socket, "8500"]));
     return shop.hosts.map(({ name }) => name).join(", ");
   });
-  await script.step("start a shop with checks, policies and keys", async () => {
+  await script.step("start a shop and a tenant, with checks, policies and keys", async () => {
     await shop.startServices();
     return [...shop.workloads.keys()].join(", ");
   });
@@ -51,6 +51,7 @@ export async function stayUp(port: string, socket: string): Promise<boolean> {
 page      http://127.0.0.1:${port}/ui/
 commands  cli/heddle status --fabric --http http://127.0.0.1:${port}
           cli/heddle flows --follow --http http://127.0.0.1:${port}
+tenant    for the view of the tenant physics, choose "Enter token": ${shop.tenantToken}
 ${menu()}`);
   const endOfDay = sleep(stayMaxSeconds * 1000, undefined, { ref: false });
   // Without a terminal the input may end at once, and the demo still stays.

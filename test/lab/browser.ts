@@ -1,7 +1,13 @@
 /** Debian's Chromium on a host of a lab. playwright-core drives it through a pipe, so no port is needed. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import {
+  type Browser,
+  type BrowserContext,
+  type BrowserContextOptions,
+  chromium,
+  type Page,
+} from "playwright-core";
 import type { Host } from "./host.ts";
 
 /** Generous, because two cores may run three fabrics. */
@@ -19,9 +25,9 @@ export interface Visit {
   readonly errors: readonly string[];
 }
 
-/** Opens the address with empty storage. */
+/** Opens the address with empty storage, or as a further tab of a context. */
 export async function visit(
-  browser: Browser,
+  browser: Browser | BrowserContext,
   url: string,
   options: BrowserContextOptions = {},
 ): Promise<Visit> {

@@ -29,6 +29,12 @@ test("the demo stays up, injects a typed fault, and leaves nothing behind", asyn
   await expect.poll(() => output).toContain("Type a fault");
   expect(await (await fetch(`${address}/ui/`)).text()).toContain("<title>");
 
+  const tenantToken = /"Enter token": (\S+)/.exec(output)?.[1] ?? "";
+  const ofTenant = await fetch(`${address}/v1/heddle/containers`, {
+    headers: { "X-Consul-Token": tenantToken },
+  });
+  expect((await ofTenant.text()).match(/\b[a-z]+-\d\b/g)).toEqual(["notebook-1", "results-1"]);
+
   // Both containers run on other nodes than the one that is asked.
   await expect
     .poll(async () => (await heddle("trace", "api-2", "cache-1:6379")).stdout, { interval: 1000 })

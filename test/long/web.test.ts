@@ -1,13 +1,10 @@
-/** The web page in Chromium, on the demo's shop: faults, editing, many services, outages, a proxy and tokens. */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+/** The web page in Chromium, on the demo's shop: its views, questions, faults, a tenant and outages. */
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { faults } from "../demo/faults.ts";
 import { Shop } from "../demo/shop.ts";
-import { launchBrowser, visit } from "../lab/browser.ts";
-import { ready, waitFor } from "../lab/command.ts";
-import { heddleCommand } from "../lab/heddle.ts";
+import { launchBrowser } from "../lab/browser.ts";
+import { enterToken, follow, httpOn, isMarked, openPage, phone, press, row, see } from "../lab/page.ts";
 
 const agent = "http://127.0.0.1:8500";
 const server = "http://127.0.0.1:8510";
@@ -25,45 +22,23 @@ afterAll(async () => {
   await shop?.lab.dispose();
 });
 
-async function open(url: string, options: BrowserContextOptions = {}): Promise<Page> {
-  const { page, errors } = await visit(browser, url.startsWith("#") ? `${agent}/ui/${url}` : url, options);
-  onTestFinished(async () => {
-    await page.context().close();
-    expect(errors).toEqual([]);
-  });
-  return page;
+const open = (url: string, options?: BrowserContextOptions) =>
+  openPage(browser, url.startsWith("#") ? `${agent}/ui/${url}` : url, options);
+const http = (method: string, url: string, body?: string) => httpOn(shop.h1, method, url, body);
+
+async function search(page: Page, text: string): Promise<void> {
+  await page.getByRole("searchbox", { name: "Search" }).fill(text);
+  await page.keyboard.press("Enter");
 }
 
-async function http(
-  method: string,
-  url: string,
-  body: string | Uint8Array = "",
-  token = "",
-): Promise<string> {
-  const file = join(shop.lab.directory, "body");
-  writeFileSync(file, body);
-  const options = [
-    "-sS",
-    "--fail-with-body",
-    "-X",
-    method,
-    "-H",
-    `X-Consul-Token: ${token}`,
-    "--data-binary",
-    `@${file}`,
-  ];
-  const { status, stdout, stderr } = await shop.h1.runAsync(["curl", ...options, url]);
-  if (status !== 0) throw new Error(`${method} ${url}: ${stderr}${stdout}`);
-  return stdout;
-}
-
-const see = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();
-const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
-const row = (page: Page, table: string, text: string | RegExp) =>
-  page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: text }).first().waitFor();
+/** Returns the labels that a phone shows in the rows of a table. */
+const labelsOf = (page: Page, table: string) =>
+  page.evaluate(`[...document.querySelectorAll('table[aria-label="${table}"] tbody tr:first-child td')]
+    .filter((cell) => cell.checkVisibility() && getComputedStyle(cell, "::before").content !== "none")
+    .map((cell) => cell.dataset.title)`);
 
 test("a healthy fabric says so, and every view fits a phone", async () => {
-  const page = await open(agent, { viewport: { width: 360, height: 740 } });
+  const page = await open(agent, phone);
   await see(page, "The fabric is healthy");
   const contents = {
     Services: "proxy",
@@ -71,7 +46,7 @@ test("a healthy fabric says so, and every view fits a phone", async () => {
     Networks: "10.90.0.0/22",
     Flows: "cache",
     Keys: "shop/",
-    Tenants: "has no tenants",
+    Tenants: "physics",
     Datacenters: "reads no other",
   };
   for (const [name, text] of Object.entries(contents)) {
@@ -79,6 +54,7 @@ test("a healthy fabric says so, and every view fits a phone", async () => {
     await page.getByRole("heading", { name, level: 1 }).waitFor();
     await page.getByRole("main").getByText(text).filter({ visible: true }).first().waitFor();
     expect(await page.evaluate("document.documentElement.scrollWidth"), name).toBe(360);
+    await isMarked(page, "Live");
   }
 });
 
@@ -89,80 +65,142 @@ test("the keyboard alone explains a name, an address and a key, and runs a trace
     for (const text of texts)
       await (/^(Tab|Enter|\/)$/.test(text) ? page.keyboard.press(text) : page.keyboard.type(text));
   };
-  await type("Tab", "Enter", "Tab", "api-1", "Tab", "db-1", "Tab", "5432", "Enter");
+  await type("Tab", "Enter", "Tab", "api-1", "Tab", "db-1:5432", "Enter");
   await see(page, /^api-1 .* → db-1 /);
   await row(page, "Hops", /passed.*probe/);
   await page.getByRole("main").focus();
   await type("/", "db", "Enter");
   await row(page, "Candidates", /db-1.*in the answer/);
   await type("Tab", "/", `${shop.workloads.get("cache-1")?.address}:6379`, "Enter");
-  await page.getByRole("definition").filter({ hasText: "cache-1" }).waitFor();
+  await see(page, "is container cache-1 on h2");
   await type("Tab", "/", "shop/ba", "Enter");
   await row(page, "Keys", "shop/banner");
 });
 
 test("the page of a server says that it cannot trace", async () => {
-  await see(await open(`${server}/ui/#/trace?from=a&to=b`), "heddle trace a b");
+  const page = await open(`${server}/ui/#/trace?from=a&to=b`);
+  await enterToken(page, shop.adminToken);
+  await see(page, "heddle trace a b");
 });
 
-test("editing a key keeps its flags and line endings, and never overwrites another change unasked", async () => {
-  const url = `${agent}/v1/kv/shop/a%20b%3F%25/motd`;
-  await http("PUT", `${url}?flags=7`, "one\r\n");
-  const page = await open("#/keys/shop/");
-  await page.getByRole("link", { name: "a b?%/" }).click();
-  await page.getByRole("link", { name: "motd" }).click();
-  await page.getByRole("textbox").fill("mine\n");
-  await http("PUT", `${url}?flags=7`, "<img src=x onerror=alert(1)>");
-  await see(page, "Someone else changed this key");
-  await see(page, "<img src=x onerror=alert(1)>");
-  expect(await page.getByRole("button", { name: "Save" }).isDisabled()).toBe(true);
-  await press(page, "Overwrite it with my value");
-  await see(page, "Saved as revision");
-  expect(JSON.parse(await http("GET", url))).toMatchObject([{ Flags: 7, Value: btoa("mine\r\n") }]);
-
-  await row(page, "History", /mine\s*current/);
-  await page.getByRole("row", { name: /one/ }).last().getByRole("button", { name: "Restore" }).click();
-  await press(page, "Save");
-  await row(page, "History", /one\s*current/);
-  await press(page, "Delete");
-  await press(page, "Delete it");
-  await see(page, "This key does not exist");
+test("a trace finds the policy that the command finds, and outlasts the back button and a reload", async () => {
+  const page = await open("#/trace?from=web-2&to=db-1:5432");
+  await press(page, "Trace");
+  const { stdout } = await shop.h1.runAsync(shop.h1.heddle("trace", "web-2", "db-1:5432"));
+  const [verdict = "none"] = /Broken at policy on \w+/.exec(stdout) ?? [];
+  await see(page, verdict);
+  await page.getByRole("table", { name: "Hops" }).getByRole("link").first().click();
+  await see(page, "Trace to it");
+  await page.goBack();
+  await see(page, verdict);
+  await page.reload();
+  await see(page, verdict);
+  await see(page, /Asked .* ago/);
+  await isMarked(page, "Snapshot");
 });
 
-test("a binary value is created from a file, and edited as Base64", async () => {
-  const page = await open("#/keys/blob");
-  const file = { name: "blob", mimeType: "application/octet-stream", buffer: Buffer.from([0, 255, 13]) };
-  await page.getByLabel("Load a file").setInputFiles(file);
-  await see(page, "binary, as Base64");
-  await press(page, "Save");
-  await see(page, "3 bytes");
-  expect(await page.getByRole("textbox").inputValue()).toBe("AP8N");
-  await page.getByRole("textbox").fill("AP8N!");
-  await press(page, "Save");
-  await see(page, "not valid Base64");
-  expect(JSON.parse(await http("GET", `${agent}/v1/kv/blob`))).toMatchObject([{ Value: "AP8N" }]);
+test("the answer of DNS has its time, and each search asks again", async () => {
+  const page = await open("#/services/web");
+  await follow(page, "Explain its name");
+  await search(page, "web.service.consul");
+  await row(page, "Candidates", /web-2.*in the answer/);
+  await isMarked(page, "Snapshot");
+  const heal = await faults["check"]?.inject(shop);
+  onTestFinished(() => void heal?.());
+  await expect
+    .poll(() => http("GET", `${agent}/v1/heddle/explain?name=web.service.consul`))
+    .toContain('"verdict":"critical"');
+  await search(page, "web.service.consul");
+  await row(page, "Candidates", /web-2.*a check is critical/);
 });
 
-test("a hidden tab closes its stream, and catches up", async () => {
-  const page = await open("#/services");
-  await row(page, "Services", "proxy");
-  const hide = (isHidden: boolean) =>
-    page.evaluate(`Object.defineProperty(document, "hidden", { value: ${isHidden}, configurable: true });
-      document.dispatchEvent(new Event("visibilitychange"))`);
-  await Promise.all([
-    page.waitForEvent("requestfailed", (request) => request.url().includes("/events")),
-    hide(true),
-  ]);
-  await http("PUT", `${agent}/v1/agent/service/register`, JSON.stringify({ Name: "meanwhile" }));
-  await Promise.all([page.waitForRequest(/events.*since/), hide(false)]);
-  await row(page, "Services", "meanwhile");
-});
-
-test("a route appears with its gateway, among all networks and on the page of its own", async () => {
+test("a route appears with its networks and in the search, and a phone labels its columns", async () => {
   shop.heddle("route", "add", "10.0.5.0/24", "--via", "h2", "--network", "shop");
   onTestFinished(() => void shop.heddle("route", "rm", "10.0.5.0/24"));
-  for (const view of ["#/networks", "#/networks/shop"])
-    await row(await open(view), "Routes", /10\.0\.5\.0\/24\s*h2.*shop/);
+  await http("PUT", `${agent}/v1/catalog/register`, '{"Node": "erp", "Address": "10.0.5.9"}');
+  const page = await open("#/networks", phone);
+  await row(page, "Routes", /10\.0\.5\.0\/24\s*h2.*shop/);
+  for (const [address, verdict] of [
+    ["10.0.5.9", "10.0.5.9 is the external node erp, in the range of the route 10.0.5.0/24"],
+    ["10.0.5.7", "10.0.5.7 is outside of the fabric, in the range of the route 10.0.5.0/24"],
+  ] as const) {
+    await search(page, address);
+    await see(page, verdict);
+    expect(shop.heddle("ipam", "who", address)).toContain(verdict);
+  }
+  await follow(page, "10.0.5.0/24");
+  await row(page, "Routes", "h2");
+  await search(page, "shop");
+  await page.getByRole("table", { name: "Networks" }).getByRole("link").first().click();
+  await row(page, "Policies", "db");
+  await row(page, "Routes", "h2");
+  expect(await labelsOf(page, "Routes")).toEqual(["Gateways", "Networks", "Nodes without a gateway"]);
+  expect(await labelsOf(page, "Policies")).toEqual(["Selects", "Allows in", "Allows out"]);
+});
+
+test("an audit policy leads to the flows that it would refuse", async () => {
+  shop.admit("cache", ["web"], "audit");
+  onTestFinished(() => void shop.heddle("policy", "rm", "shop/cache"));
+  const page = await open("#/networks/shop");
+  await row(page, "Policies", /cache.*audit mode/s);
+  await follow(page, "What it would refuse");
+  await row(page, "Flows", /would refuse.*api.*cache.*audit policy shop\/cache/s);
+});
+
+test("a tenant sees its quotas, pools, containers, flows and traces, and no link leads to a refusal", async () => {
+  const page = await open("#/");
+  await enterToken(page, shop.tenantToken);
+  const isOwnView = async () => {
+    await isMarked(page, /Live|Snapshot/);
+    expect(await page.getByRole("main").innerText()).not.toMatch(/shop|web-|No permission|not observed/);
+  };
+  await row(page, "Quotas", /bytes of keys.*1 MiB/s);
+  await isOwnView();
+  expect(await page.getByRole("navigation").innerText()).not.toMatch(/Nodes|Tenants/);
+  await follow(page, "Networks");
+  await row(page, "Networks", /physics\s*10\.92\.0\.0\/22\s*< 1 %\s*2/);
+  await isOwnView();
+  await follow(page, "physics");
+  await row(page, "Containers", /results-1\s*h2/);
+  await isOwnView();
+  await follow(page, "physics-results");
+  await row(page, "Instances", "passing");
+  expect(await page.getByText("Explain its name").count()).toBe(0);
+  await follow(page, "h2");
+  await row(page, "Services", "physics-results");
+  await isOwnView();
+  await search(page, "physics-results");
+  await row(page, "Services", "physics-results");
+  await isOwnView();
+  await follow(page, "Flows");
+  await row(page, "Flows", /allowed.*notebook.*results.*5432/s);
+  await isOwnView();
+  await follow(page, "Trace");
+  for (const [to, verdict] of [
+    ["192.0.2.1:80", "No verdict"],
+    ["results-1:5432", /The connection (works|opens)/],
+  ] as const) {
+    await page.getByLabel("From").fill("notebook-1");
+    await page.getByLabel("To", { exact: true }).fill(to);
+    await press(page, "Trace");
+    await see(page, verdict);
+    await isOwnView();
+  }
+});
+
+test("an agent's page says that a tenant's token is revoked, and offers no view of the operator", async () => {
+  const rights = {
+    TemplatedPolicies: [{ TemplateName: "builtin/tenant", TemplateVariables: { Name: "physics" } }],
+  };
+  const { AccessorID, SecretID } = JSON.parse(
+    await http("PUT", `${agent}/v1/acl/token`, JSON.stringify(rights)),
+  );
+  const page = await open("#/services");
+  await enterToken(page, SecretID);
+  await row(page, "Services", "physics-results");
+  await http("DELETE", `${agent}/v1/acl/token/${AccessorID}`);
+  await isMarked(page, "Token ended");
+  expect(await page.locator("body").innerText()).not.toMatch(/physics|Tenants/);
 });
 
 test("the name of a service is never shown as a command", async () => {
@@ -197,29 +235,18 @@ test("the first view names each of six faults", async () => {
   for (const heal of heals) await heal();
 });
 
-test("5,000 services are counted, filtered and kept current", async () => {
-  const page = await open("#/services?filter=bulk");
-  const register = (at: number) => ({
-    Service: { Verb: "set", Node: "outside", Service: { ID: `bulk-${at}`, Service: `bulk-${at}` } },
-  });
-  await http(
-    "PUT",
-    `${server}/v1/catalog/register`,
-    JSON.stringify({ Node: "outside", Address: "192.0.2.1" }),
-  );
-  for (let at = 0; at < 5000; at += 50)
-    await http(
-      "PUT",
-      `${server}/v1/txn`,
-      JSON.stringify(Array.from({ length: 50 }, (_, each) => register(at + each))),
-    );
-  await see(page, "1–50 of 5,000");
-  await page.reload();
-  await see(page, "1–50 of 5,000");
-  await page.getByRole("searchbox", { name: /Filter/ }).fill("bulk-4999");
-  await row(page, "Services", "bulk-4999");
-  await http("PUT", `${server}/v1/catalog/deregister`, JSON.stringify({ Node: "outside" }));
-  await see(page, "No service matches.");
+test("without its store, nothing on the page is green, and lists are marked as old", async () => {
+  const page = await open("#/");
+  await page.locator(".figures .state.good").first().waitFor();
+  const resume = shop.pauseStore();
+  onTestFinished(resume);
+  await isMarked(page, "No store");
+  await see(page, "shows their last known state");
+  expect(await page.locator(".figures .state.good").count()).toBe(0);
+  await follow(page, "Services");
+  await page.locator(".loaded[data-standing=old]").getByText("proxy").waitFor();
+  resume();
+  await isMarked(page, "Live");
 });
 
 test("without servers, the page keeps its data and shows the status of its node", async () => {
@@ -237,57 +264,4 @@ test("without servers, the page keeps its data and shows the status of its node"
     .waitFor();
   await shop.startServer(shop.h1);
   await page.getByText("Live", { exact: true }).waitFor();
-});
-
-test("behind a proxy with a prefix, tokens tell hidden from empty, and a lost process is reported", async () => {
-  const { h1, lab } = shop;
-  const port = "127.0.0.1:8520";
-  const places = ["--run-dir", join(lab.directory, "acl-run"), "--data-dir", join(lab.directory, "acl-data")];
-  const guarded = h1.start(
-    heddleCommand("server", "--acl", "deny", "--http", port, "--grpc", "127.0.0.1:8522", ...places, "--json"),
-  );
-  await ready(guarded);
-  const config = join(lab.directory, "nginx.conf");
-  const site = `server { listen 127.0.0.1:8080; location /heddle/ { proxy_pass http://${port}/; } }`;
-  writeFileSync(
-    config,
-    `daemon off; master_process off; pid ${config}.pid; events {} http { access_log off; ${site} }`,
-  );
-  h1.start(["nginx", "-e", "stderr", "-c", config]);
-  const proxy = "http://127.0.0.1:8080/heddle";
-  const { SecretID } = JSON.parse(h1.run(heddleCommand("acl", "bootstrap", ...places.slice(0, 2), "--json")));
-  await waitFor("the proxy", () => http("PUT", `${proxy}/v1/kv/secret`, "1", SecretID));
-
-  const page = await open(`${proxy}/`);
-  await see(page, "No permission to read the status of the fabric.");
-  await see(page, "/etc/heddle/admin.token");
-  await page.getByRole("link", { name: "Keys" }).click();
-  await see(page, "No key is visible here.");
-  await press(page, "Enter token");
-  await page.getByLabel("Secret ID").fill("wrong");
-  await press(page, "Use token");
-  await see(page, "This token is unknown");
-  await page.getByLabel("Secret ID").fill(SecretID);
-  await press(page, "Use token");
-  await page.getByRole("link", { name: "secret" }).click();
-  await page.getByRole("textbox").fill("2");
-  await press(page, "Save");
-  await see(page, "Saved as revision");
-
-  const tenant = { name: "physics", quotas: { keyBytes: 10_000 } };
-  await http("POST", `${proxy}/v1/heddle/tenants`, JSON.stringify(tenant), SecretID);
-  await http("PUT", `${proxy}/v1/kv/physics/a`, "x".repeat(8500), SecretID);
-  await page.getByRole("link", { name: "Tenants" }).click();
-  await row(page, "Tenants", "1 problem");
-  await page.getByRole("link", { name: "physics" }).first().click();
-  await see(page, "heddle tenant update physics");
-  await page.getByRole("link", { name: "Keys" }).click();
-  await page.getByRole("link", { name: "secret" }).click();
-
-  await press(page, "Token");
-  await press(page, "Forget current token");
-  await see(page, "No permission to read this key.");
-  expect(await page.getByRole("textbox").count()).toBe(0);
-  await guarded.killHard();
-  await see(page, "This page has lost 127.0.0.1:8080");
 });

@@ -16,6 +16,5 @@ export { declared as policy } from "./policy/declared.ts";
 export { declared as routes } from "./routes/declared.ts";
 export { declared as sets } from "./sets/declared.ts";
 export { declared as tenants } from "./tenants/declared.ts";
-export { declared as trace } from "./trace/declared.ts";
 export { declared as upgrade } from "./upgrade/declared.ts";
 export { declared as wireguard } from "./wireguard/declared.ts";

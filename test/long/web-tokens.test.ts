@@ -61,12 +61,12 @@ test("a token ends on the page when it expires", async () => {
   await enterToken(page, SecretID);
   await row(page, "Services", "vault");
   // Without a stream, only the token's own expiry can tell.
-  await site.process.kill("SIGSTOP");
+  site.process.kill("SIGSTOP");
   try {
     await page.clock.fastForward("01:00:30");
     await isMarked(page, "Token ended");
   } finally {
-    await site.process.kill("SIGCONT");
+    site.process.kill("SIGCONT");
   }
 });
 

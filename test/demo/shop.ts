@@ -68,6 +68,11 @@ export class Shop {
     await Promise.all(
       this.hosts.map((host) => ready(startProcess(host, "agent", "--no-docker", ...joining))),
     );
+    // An agent reports its start after 3 s even if it has not joined yet.
+    for (const host of this.hosts)
+      await waitFor(`${host.name} to join`, () =>
+        host.run(["curl", "-sf", "http://127.0.0.1:8500/v1/heddle/networks"]),
+      );
     this.heddle("network", "create", "shop", "--pool", "10.90.0.0/22", "fd90::/64");
     this.heddle("network", "create", "jobs", "--pool", "10.91.0.0/29", "--block-prefix", "30");
     const added = this.heddle("tenant", "add", tenant, "--pool", "10.92.0.0/22", "--quota", "key-bytes=1MiB");

@@ -147,7 +147,7 @@ async function sendWithAllRights(api: GuardedApi, method: string, path: string) 
 /** Runs last, because a tenant changes what the anonymous token sees. Tests of the features check the content. */
 async function resultOfTenant(api: GuardedApi, method: string, path: string): Promise<string> {
   const { secret, entries } = await api.addTenant("lab");
-  const isKey = /\/(?:kv|history|history-rules)\/\*$|\/restore$/.test(path);
+  const isKey = /\/(?:kv|key-owner|history|history-rules)\/\*$|\/restore$/.test(path);
   const name = isKey ? "lab/web" : path === "/v1/heddle/tenants/*" ? "lab" : entries.name;
   const own = { ...entries, name };
   const reader = await restrictedToken(api, "read");

@@ -195,7 +195,7 @@ function sample(
     spec: { podSelector: {} },
   };
   const samples: readonly (readonly [RegExp, ReturnType<typeof sample>])[] = [
-    [/\/(kv|history|history-rules)\/\*/, { rest: `${team}/color` }],
+    [/\/(kv|key-owner|history|history-rules)\/\*/, { rest: `${team}/color` }],
     [/^\/v1\/kv$/, { query: "?recurse" }],
     [/(\/node|\/nodes|node-services|watch\/checks|force-leave)\/\*/, { rest: "s2" }],
     [/^\/v1\/session\/.*\*/, { rest: "00000000-0000-4000-8000-000000000000" }],

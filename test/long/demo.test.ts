@@ -33,7 +33,9 @@ test("the demo stays up, injects a typed fault, and leaves nothing behind", asyn
   const ofTenant = await fetch(`${address}/v1/heddle/containers`, {
     headers: { "X-Consul-Token": tenantToken },
   });
-  expect((await ofTenant.text()).match(/\b[a-z]+-\d\b/g)).toEqual(["notebook-1", "results-1"]);
+  expect(await ofTenant.json()).toMatchObject({
+    containers: [{ container: { name: "notebook-1" } }, { container: { name: "results-1" } }],
+  });
 
   // Both containers run on other nodes than the one that is asked.
   await expect

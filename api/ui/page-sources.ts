@@ -5,7 +5,7 @@
  * Any other route is read repeatedly, as a blocking query if it supports that, and sends `value` when its response changed.
  * Both kinds send `failed` when the route refuses or breaks, and try again.
  *
- * Cost: reading takes at most a fifth of the time, and sends about 100 KB per second at most.
+ * Cost: reading takes at most a fifth of the time, and sends about 1 MB per second at most.
  */
 import { hash } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
@@ -40,7 +40,7 @@ const { pollMs, readTimeoutMs, responseBytesMax } = pageLimits;
 const waitMs = 5000;
 /** Pause after a blocking query, so that a busy key does not flood the page. */
 const burstMs = 250;
-const bytesPerMs = 100;
+const bytesPerMs = 1000;
 
 export function followSource(target: string, context: SourceContext): Promise<void> {
   return target.startsWith("/v1/heddle/watch/") ? watch(target, context) : poll(target, context);

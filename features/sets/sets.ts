@@ -69,8 +69,11 @@ export class Sets {
         members.some(({ section, name }) => section === "keys" && name === key),
       ) ?? [];
     if (set === undefined) return { isOwned: false };
-    const { tenant } = rights;
-    const isNamed = tenant === undefined ? rights.allows("operator", "", "read") : isVisible(set, tenant);
+    const { tenant, spec } = rights;
+    const isNamed =
+      tenant === undefined
+        ? rights.allows("operator", "", "read")
+        : isVisible(set, tenant) && spec.narrowed?.limits.operator !== "deny";
     return { isOwned: true, ...(isNamed && { set }) };
   }
 

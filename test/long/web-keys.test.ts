@@ -49,10 +49,23 @@ test("a binary value is created from a file, and edited as Base64", async () => 
   expect(JSON.parse(await site.http("GET", "kv/blob"))).toMatchObject([{ Value: "AP8N" }]);
 });
 
+test("a file replaces typed text only with a yes", async () => {
+  const page = await site.open("#/keys/typed");
+  await page.getByRole("textbox").fill("mine");
+  page.removeAllListeners("dialog");
+  const question = page.waitForEvent("dialog");
+  const file = { name: "other", mimeType: "text/plain", buffer: Buffer.from("other") };
+  const chosen = page.getByLabel("Load a file").setInputFiles(file);
+  await (await question).dismiss();
+  await chosen;
+  expect(await page.getByRole("textbox").inputValue()).toBe("mine");
+});
+
 test("with a slow server, text that is typed during and after a save stays", async () => {
   const page = await site.open("#/keys/slow");
   const box = page.getByRole("textbox");
   await box.fill("one");
+  await page.getByRole("button", { name: "Save" }).click({ trial: true });
   const releaseWrite = await holdRequests(page, /\/v1\/heddle\/kv\//);
   const releaseStream = await holdRequests(page, /\/events\?/);
   await page.keyboard.press("Control+Enter");

@@ -4,7 +4,18 @@ import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { enterToken, follow, httpOn, isMarked, openTab, phone, press, row, see } from "../lab/page.ts";
+import {
+  enterToken,
+  follow,
+  holdRequests,
+  httpOn,
+  isMarked,
+  openTab,
+  phone,
+  press,
+  row,
+  see,
+} from "../lab/page.ts";
 import { PageServer } from "../lab/page-server.ts";
 
 let site: PageServer;
@@ -107,6 +118,27 @@ test("a sign-out ends the token and its drafts in all tabs, also in one that has
   await enterToken(first, site.adminToken);
   await first.reload();
   await isMarked(first, "Live");
+});
+
+test("a tab keeps its remembered token and its drafts, when another tab takes another token or its user cancels", async () => {
+  const first = await site.open("#/keys/secret");
+  await enterToken(first, site.adminToken, "Remember it");
+  await first.getByRole("textbox").fill("typed");
+  const { SecretID } = await createToken("keys");
+  await enterToken(await openTab(first.context(), first.url()), SecretID, "Remember it");
+  await first.reload();
+  await expect.poll(() => first.getByRole("textbox").inputValue()).toBe("typed");
+
+  const release = await holdRequests(first, /acl\/rights\?stale/);
+  await press(first, "Token");
+  await first.getByLabel("Secret ID").fill(SecretID);
+  await press(first, "Use token");
+  await press(first, "Cancel");
+  const checked = first.waitForEvent("requestfinished", (request) => request.url().endsWith("rights?stale"));
+  release();
+  await checked;
+  await first.reload();
+  await expect.poll(() => first.getByRole("textbox").inputValue()).toBe("typed");
 });
 
 test("a token for keys alone learns that a set owns a key, but not its name", async () => {

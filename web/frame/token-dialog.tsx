@@ -34,13 +34,15 @@ function OpenDialog() {
   const submit = async (form: FormData) => {
     const secret = String(form.get("secret")).trim();
     mistake.value = await mistakeOf(secret);
-    if (mistake.value !== "") return;
+    // The user may have cancelled meanwhile.
+    if (mistake.value !== "" || !dialog.current?.open) return;
     const unsaved = [...drafts.all.peek()];
     setToken(secret, form.has("remember"));
     if (form.has("inherit")) drafts.replace(unsaved);
     close();
   };
   const forget = () => {
+    if (!confirm("Sign out all tabs with this token, and discard their unsaved changes?")) return;
     forgetToken();
     close();
   };

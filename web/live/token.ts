@@ -23,7 +23,7 @@ const forgotten = () => readStored("localStorage", "forgotten")?.split(" ") ?? [
 
 /** `isRemembered`: new tabs and later visits use it too. */
 export function setToken(secret: string, isRemembered: boolean): void {
-  writeStored("sessionStorage", "token", isRemembered ? undefined : secret);
+  writeStored("sessionStorage", "token", secret);
   writeStored("localStorage", "token", isRemembered ? secret : undefined);
   token.value = secret;
   listForgotten(forgotten().filter((each) => each !== owner.peek()));
@@ -36,6 +36,8 @@ export function forgetToken(): void {
 }
 
 export function followSignOuts(): void {
+  // Another tab may replace the remembered token.
+  writeStored("sessionStorage", "token", token.peek() || undefined);
   const check = () => forgotten().includes(owner.peek()) && leave();
   addEventListener("storage", check);
   addEventListener("pageshow", check);

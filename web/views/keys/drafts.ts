@@ -14,3 +14,8 @@ export const drafts = new Kept<Draft>("drafts");
 export function guardDrafts(): void {
   addEventListener("beforeunload", (event) => drafts.all.peek().size > 0 && event.preventDefault());
 }
+
+/** Asks the user, if the key has a draft. */
+export function mayReplaceDraft(name: string): boolean {
+  return !drafts.all.peek().has(name) || confirm("Replace your unsaved changes?");
+}

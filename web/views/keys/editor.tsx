@@ -14,7 +14,7 @@ import { restartStream, useFeed } from "../../live/stream.ts";
 import { Facts, Notice } from "../../widgets/layout.tsx";
 import { Failure } from "../../widgets/loaded.tsx";
 import { Output } from "../../widgets/text.tsx";
-import { drafts } from "./drafts.ts";
+import { drafts, mayReplaceDraft } from "./drafts.ts";
 import { bytesOf, fromBase64, textOf, toBase64, type ValueText } from "./value-text.ts";
 
 /** With `revision`, a result holds only while the key has that one. */
@@ -40,7 +40,8 @@ export function Editor({ name, entry }: { name: string; entry: KvShape | undefin
   const deleting = useSignal<number | undefined>(undefined);
   const bytes = useMemo(() => fromBase64(entry?.value ?? ""), [entry?.value]);
   const stored = useMemo(() => textOf(bytes), [bytes]);
-  const owner = useFeed(sources.keyOwner(name)).value.value;
+  const ownership = useFeed(sources.keyOwner(name));
+  const owner = ownership.value.value;
   const revision = entry?.modifyRevision ?? 0;
   const draft = drafts.all.value.get(name);
   const shown = draft ?? stored;
@@ -108,14 +109,15 @@ export function Editor({ name, entry }: { name: string; entry: KvShape | undefin
   };
   const load = async (input: HTMLInputElement) => {
     const [file] = input.files ?? [];
-    if (file) edit(textOf(new Uint8Array(await file.arrayBuffer())));
+    if (file && mayReplaceDraft(name)) edit(textOf(new Uint8Array(await file.arrayBuffer())));
     input.value = "";
   };
   const discard = () => {
     result.value = undefined;
     drafts.set(name, undefined);
   };
-  const canSave = !isFixed && !isSending.value && !hasConflict && (draft !== undefined || !entry);
+  const isBusy = isSending.value || !(owner ?? ownership.failure.value);
+  const canSave = !isFixed && !isBusy && !hasConflict && (draft !== undefined || !entry);
   const saveDraft = () => canSave && void save(draft?.cas ?? revision);
   const holds = (result.value?.revision ?? revision) === revision && !hasConflict;
 

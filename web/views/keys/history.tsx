@@ -7,7 +7,7 @@ import { Section } from "../../widgets/layout.tsx";
 import { Loaded } from "../../widgets/loaded.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
 import { Output, Time } from "../../widgets/text.tsx";
-import { drafts } from "./drafts.ts";
+import { drafts, mayReplaceDraft } from "./drafts.ts";
 import { fromBase64, textOf } from "./value-text.ts";
 
 /** `revision` is the key's current one; 0 if it does not exist. */
@@ -15,6 +15,7 @@ export function History({ name, revision }: { name: string; revision: number }) 
   const rules = useFeed(sources.historyRules).value.value;
   const rule = rules?.findLast(({ prefix }) => name.startsWith(prefix));
   const restore = (value: string) => {
+    if (!mayReplaceDraft(name)) return;
     drafts.set(name, { ...textOf(fromBase64(value)), cas: revision });
     document.querySelector("textarea")?.focus();
   };

@@ -58,7 +58,7 @@ function Matches({ text }: { text: string }) {
   const known = services.some(isExact)
     ? `${text}.service.heddle`
     : nodes.some(isExact) && `${text}.node.heddle`;
-  const dnsName = (mayExplain.value && known) || (/^[\w*-]+(\.[\w*-]+)+\.?$/.test(text) && text);
+  const dnsName = mayExplain.value && (known || (/^[\w*-]+(\.[\w*-]+)+\.?$/.test(text) && text));
   const byName = ({ name }: { name: string }) => name;
   const section = (
     title: string,

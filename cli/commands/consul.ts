@@ -17,7 +17,7 @@ interface MoveOptions extends RemoteOptions, ConfirmFlags {
 }
 
 export async function importFromConsul(options: MoveOptions): Promise<void> {
-  const outcome = await run(options, "import", {});
+  const outcome = await run(options, "import");
   report(
     options,
     outcome,
@@ -36,9 +36,8 @@ export async function switchSides(options: MoveOptions & { readonly back?: boole
   report(options, outcome, stage === "finished" ? "The move is finished." : result);
 }
 
-export async function finish(options: MoveOptions & { readonly withoutSwitch?: boolean }): Promise<void> {
-  const body = { withoutSwitch: options.withoutSwitch };
-  const plan = await run(options, "finish", { ...body, dryRun: true });
+export async function finish(options: MoveOptions): Promise<void> {
+  const plan = await run(options, "finish", { dryRun: true });
   const changes = [...plan.notes, ...plan.losses.map(lineOf)];
   const needsYes = plan.notes.length > 0;
   const text = listing(
@@ -46,11 +45,11 @@ export async function finish(options: MoveOptions & { readonly withoutSwitch?: b
     changes,
   );
   if (!(await confirm(options, { action: "finish the move", text, facts: plan, needsYes }))) return;
-  const outcome = await run(options, "finish", body);
+  const outcome = await run(options, "finish");
   print(options, outcome, () => "The move is finished, and Heddle listens on Consul's ports.");
 }
 
-async function run(options: MoveOptions, name: string, further: object): Promise<Outcome> {
+async function run(options: MoveOptions, name: string, further: object = {}): Promise<Outcome> {
   const body = { dryRun: options.dryRun, accept: options.accept, ...further };
   // The socket needs no token, and that of Consul's variables may not be imported yet.
   if (options.http === undefined)

@@ -53,10 +53,6 @@ export function defineConsul(program: Command): void {
       ),
     ),
   )
-    .option(
-      "--without-switch",
-      "take the last import as Consul's final state; later writes and all locks are lost",
-    )
     .option(...accept)
     .action(async (options) => (await commands()).finish(options));
 }

@@ -4,9 +4,11 @@ import { type ConsulApi, read } from "./consul-api.ts";
 
 const membersShape = z.array(z.object({ Name: z.string(), Addr: z.string(), Status: z.number() }));
 /** Serf's states of a member. */
-export const memberStatus = { alive: 1, left: 3 };
+const status = { alive: 1, left: 3 };
 
-/** @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
-export function readMembers(consul: ConsulApi): Promise<z.infer<typeof membersShape>> {
-  return read(consul, "/v1/agent/members", membersShape);
+/** Returns those that have not left. `node` is the name in Heddle. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+export async function readMembers(consul: ConsulApi) {
+  return (await read(consul, "/v1/agent/members", membersShape))
+    .filter(({ Status }) => Status !== status.left)
+    .map((each) => ({ ...each, node: each.Name.toLowerCase(), isAlive: each.Status === status.alive }));
 }

@@ -54,6 +54,11 @@ export function loss(name: string, text: string): Loss {
   return { name: name.replaceAll(" ", "-"), text };
 }
 
+/** Returns a function that adds a loss to the list. */
+export function addingTo(losses: Loss[]): (name: string, text: string) => void {
+  return (name, text) => void losses.push(loss(name, text));
+}
+
 export const findingsShape = z.object({
   obstacles: sentences.describe("Each prevents the switch, and names its fix."),
   losses: z
@@ -112,6 +117,8 @@ export const hostReportShape = z.strictObject({
   survey: findingsShape
     .extend({
       isConsulUp: z.boolean(),
+      /** Consul still works for the host's agent. */
+      hasLeader: z.boolean(),
       unit: unitShape.optional(),
       ports: portsShape,
       /** The host's DNS may read every service and node. */

@@ -39,13 +39,13 @@ const register = (Name: string, Port: number, token: string = site.tokens.manage
 
 beforeAll(async () => {
   site = await ConsulSite.open({
-    hosts: ["s1", "c1"],
+    hosts: ["s1", "c1.lan"],
     consul: ({ name }) => ({
       client_addr: "0.0.0.0",
-      ...(name === "c1" && { addresses: { dns: "127.0.0.2 127.0.0.1" } }),
+      ...(name === "c1.lan" && { addresses: { dns: "127.0.0.2 127.0.0.1" } }),
     }),
   });
-  [s1, c1] = [site.host("s1"), site.host("c1")];
+  [s1, c1] = [site.host("s1"), site.host("c1.lan")];
   const ofFile = {
     service: { name: "filed", port: 1, check: { ttl: "10m" }, token: site.tokens.management },
   };
@@ -94,9 +94,9 @@ test("Heddle takes Consul's datacenter, names and metadata, and leaves it its cl
   const nodes = await site.fabric.api(s1).json("GET", "/v1/catalog/nodes");
   expect(nodes).toContainEqual(
     expect.objectContaining({
-      Node: "c1",
+      Node: "c1.lan",
       Datacenter: "east",
-      Meta: expect.objectContaining({ rack: "rack of c1" }),
+      Meta: expect.objectContaining({ rack: "rack of c1.lan" }),
     }),
   );
   const spare = await site.http(s1, "GET /v1/status/leader", {
@@ -119,7 +119,7 @@ test("a dry run lists the differences, and changes nothing", async () => {
   expect({ stdout, status }).toMatchObject({ status: 0 });
   expect(stdout).toContain("create key: app/color, app/old, jobs/.lock");
   expect(stdout).toContain("before the finish, stop it and keep it from starting");
-  expect(stdout).toContain("create service: c1/probed, c1/web");
+  expect(stdout).toContain("create service: c1.lan/probed, c1.lan/web");
   expect(await site.fabric.api(s1).kvKeys()).toEqual([]);
 });
 
@@ -220,7 +220,9 @@ test("a way to Consul that the redirect misses stops the switch", async () => {
   await waitFor("the proxy", () =>
     site.ask(s1, "GET /v1/status/peers", undefined, { origin: `http://${c1.address}:8500` }),
   );
-  expect((await site.tryMove("switch")).stderr).toContain("on c1: other machines reach Consul at port 8500");
+  expect((await site.tryMove("switch")).stderr).toContain(
+    "on c1.lan: other machines reach Consul at port 8500",
+  );
   c1.run(["nft", "delete table ip past"]);
   await proxy.killHard();
 });
@@ -238,7 +240,14 @@ test("the switch keeps keys, tokens, names, sessions and locks", async () => {
   });
   expect(remote.text).toContain(`"Flags":${lockFlags}`);
   expect((await site.http(c1, "GET /v1/kv/jobs/.lock", { token: appToken })).status).toBe(403);
-  for (const name of ["web.service", "filed.service", "probed.service", "front.query", `${queryId}.query`])
+  for (const name of [
+    "c1.lan.node",
+    "web.service",
+    "filed.service",
+    "probed.service",
+    "front.query",
+    `${queryId}.query`,
+  ])
     expect(site.dig(s1, `${name}.consul`), name).toEqual([c1.address]);
   expect(site.dig(c1, "db.service.heddle")).toEqual(["192.0.2.7"]);
   expect(await holderOf("jobs/.lock")).toBe(session);

@@ -342,6 +342,16 @@ test("no client notices the end of Consul and the finish", async () => {
   await expectUndisturbedPrograms();
 });
 
+test("the servers' own etcd takes a transaction of 128 operations", async () => {
+  const nodes = (Verb: string) =>
+    Array.from({ length: 128 }, (_, at) => ({
+      Node: { Verb, Node: { Node: `e${at}`, Address: "192.0.2.1" } },
+    }));
+  expect((await site.ask(c1, "PUT /v1/txn", nodes("set"))).Results).toHaveLength(128);
+  await site.ask(c1, "PUT /v1/txn", nodes("delete"));
+  expect(await site.ask(s1, "GET /v1/catalog/nodes")).toHaveLength(site.hosts.length);
+});
+
 test("Patroni changes its primary on request, with Heddle alone", async () => {
   await traffic.stop();
   console.log(

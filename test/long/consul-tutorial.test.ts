@@ -245,7 +245,21 @@ test(
       const client = machine("host2");
       expect(server.sh("heddle consul switch")).toMatch(/on host1: .*also stops BindsTo/);
       const units = unitsOf(server);
+      // Like `docker run -d`, a oneshot unit leaves Consul to an engine, which would start it again.
+      const once = "etc/systemd/system/client.service.d/once.conf";
+      const line =
+        "systemd-run --unit=engine --uid=consul sh -c 'consul agent -config-dir=/etc/consul.d; true'";
       client.sh("systemctl stop client");
+      client.write(
+        once,
+        `[Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\nUser=\nGroup=\nExecStart=\nExecStart=/usr/bin/${line}\n`,
+      );
+      client.sh("systemctl daemon-reload; systemctl start client");
+      await waitFor("Consul to listen", () => client.sh("ss -Hltnp sport = 8500").includes('"consul"'));
+      expect(refusalOf(server, "heddle consul finish --yes")).toContain(
+        "on host2: Consul has no systemd unit",
+      );
+      client.sh(`systemctl stop engine client; rm /${once}; systemctl daemon-reload`);
       server.sh("heddle consul finish --yes");
       await expectClean([server, client], /the move is finished/, "blue");
       expect([runsConsul(server), unitsOf(server)]).toEqual([false, units]);

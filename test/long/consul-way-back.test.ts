@@ -55,14 +55,6 @@ test("each setting that ends needs its name, and a difference between the answer
   const withoutNames = "only Consul has an answer for s1.node.consul";
   expect((await site.tryMove("switch --dry-run")).stdout).toContain(withoutNames);
   expect((await site.tryMove(`${line} s1.node.consul`)).stderr).toContain(withoutNames);
-  const finish = async () =>
-    (await site.tryMove(`finish --without-switch --accept ${names.join(" ")} obstacles`)).stderr;
-  expect(await finish()).toContain(withoutNames);
-  await site.stopConsul();
-  expect(await finish()).toContain(withoutNames);
-  site.startConsul(s1);
-  await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
-  await site.ask(s1, "PUT /v1/agent/check/warn/service:web");
   await site.heddle(s1).stop();
   await site.restartHeddle(s1);
   await site.whole();
@@ -194,27 +186,31 @@ test("the services of a set return, and a token that Consul refused stays revoke
   expect(await site.http(s1, "GET /v1/kv/color", { token: SecretID })).toMatchObject({ status: 403 });
 });
 
-test("a finish without a switch needs a current import, also after a restart", async () => {
-  const s1 = await switched({ acl: "off" });
-  await site.move("switch --back");
-  await site.move("import");
-  const round = () => site.row(s1)?.details?.["round"];
-  const imported = round();
-  await site.ask(s1, "PUT /v1/kv/color", "red");
-  await expect.poll(round, patiently).not.toBe(imported);
-  await site.stopConsul();
-  await site.heddle(s1).stop();
-  await site.restartHeddle(s1);
-  const refusal = async () => (await site.tryMove("finish --without-switch")).stderr;
-  await expect.poll(refusal, patiently).toContain("keys have changed since");
+test("a finish that cannot ask a working Consul is refused, until its server has a new token", async () => {
+  let token = { AccessorID: "", SecretID: "" };
+  const setUp = async (CONSUL_HTTP_TOKEN: string) => {
+    const s1 = site.host("s1");
+    await site.heddle(s1).stop();
+    s1.environment = { CONSUL_HTTP_TOKEN };
+    await site.restartHeddle(s1);
+    await site.whole();
+  };
+  const s1 = await switched({}, async () => {
+    token = await site.ask(site.host("s1"), "PUT /v1/acl/token", manager);
+    await setUp(token.SecretID);
+  });
+  await site.ask(s1, `DELETE /v1/acl/token/${token.AccessorID}`, undefined, inConsul);
+  const refusal = async () => (await site.tryMove("finish --accept unproved-finish")).stderr;
+  await expect.poll(refusal, patiently).toMatch(/cannot ask Consul.*valid CONSUL_HTTP_TOKEN/);
+  await setUp(site.tokens.management);
+  expect(await refusal()).toMatch(/finish the move: on s1: Consul has no systemd unit(?!.* more\))/);
+});
 
-  site.startConsul(s1);
-  await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
-  await waitFor("the import", async () => (await site.move("import")).obstacles.length === 0);
-  await site.stopConsul();
-  await site.move("finish --without-switch");
-  expect(await site.answering(s1)).toBe("Heddle");
-  expect(await site.http(s1, "GET /v1/kv/color?raw")).toEqual({ status: 200, text: "red" });
+test("a finish needs no answer from a Consul whose servers are stopped", async () => {
+  const s1 = await switched({ hosts: ["s1", "c1"], acl: "off" });
+  await site.stopConsul([s1]);
+  const { stderr } = await site.tryMove("finish");
+  expect(stderr).toMatch(/finish the move: on c1: Consul has no systemd unit(?!.* more\))/);
 });
 
 test("an upgrade ends the lasting redirect of the previous release, and no command runs on two releases", async () => {
@@ -291,8 +287,10 @@ test("a setting that Consul has lost stays off after the finish", async () => {
   await waitFor("Consul", () => site.ask(s1, "GET /v1/catalog/nodes"));
   await restart();
   await waitFor("the import", async () => (await site.move("import")).obstacles.length === 0);
+  expect((await site.tryMove("finish")).stderr).toContain("first run `heddle consul switch`");
+  await site.move("switch");
   await site.stopConsul();
-  await site.move("finish --without-switch");
+  await site.move("finish");
   await restart();
   const body = { Name: "script", Args: ["true"], Interval: "1h" };
   expect(await site.http(s1, "PUT /v1/agent/check/register", { body })).toMatchObject({ status: 400 });

@@ -7,11 +7,11 @@ import * as z from "zod";
 import { isLoopback } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
-import { type HostPort, isWildcard, parseHostPort, printHostPort } from "../../../daemon/index.ts";
+import { type HostPort, isWildcard, printHostPort } from "../../../daemon/index.ts";
 import { queryDns } from "../../../dns/index.ts";
 import { read } from "../consul-api.ts";
-import { memberStatus, readMembers } from "../consul-members.ts";
-import type { ConsulSettings } from "../host/consul-settings.ts";
+import { readMembers } from "../consul-members.ts";
+import { type ConsulSettings, parseListeners } from "../host/consul-settings.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import { spareOffset } from "../host/places.ts";
 import { consulMoveLimits } from "../limits.ts";
@@ -43,12 +43,9 @@ const idOf = ({ subject, at }: Probe) => `${subject} at ${printHostPort(at)}`;
 
 export function listenersOf({ listeners, address }: ConsulSettings): Listener[] {
   return (["dns", "http", "https"] as const).flatMap((protocol) =>
-    listeners[protocol].flatMap((text) => {
-      const at = parseHostPort("an address of Consul", text);
-      return (isWildcard(at) ? ["127.0.0.1", address] : [at.ip]).map(
-        (ip) => ({ protocol, ip, port: at.port }) as Listener,
-      );
-    }),
+    parseListeners(listeners[protocol]).flatMap((at) =>
+      (isWildcard(at) ? ["127.0.0.1", address] : [at.ip]).map((ip) => ({ ...at, protocol, ip }) as Listener),
+    ),
   );
 }
 
@@ -107,12 +104,12 @@ export async function askNextHost(
   settings: ConsulSettings,
   { key, ports = [] }: Question,
 ): Promise<HostReport["ofNext"]> {
-  const alive = (await readMembers(consul)).filter(({ Status }) => Status === memberStatus.alive);
+  const alive = (await readMembers(consul)).filter(({ isAlive }) => isAlive);
   alive.sort((a, b) => (a.Name < b.Name ? -1 : 1));
   const next = alive.find(({ Name }) => Name > settings.node) ?? alive[0];
   if (!next) return undefined;
   const listeners = ports.map((each) => ({ ...each, ip: next.Addr }) as Listener);
-  const target = { node: next.Name.toLowerCase(), address: next.Addr, listeners, isOwn: false };
+  const target = { node: next.node, address: next.Addr, listeners, isOwn: false };
   const probes = [...(await dnsProbes(consul, settings, target)), ...httpProbes(consul, target, key)];
   const answers: Record<string, boolean> = {};
   const direct: number[] = [];

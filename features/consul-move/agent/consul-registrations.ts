@@ -6,7 +6,6 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import { BodyFields, readCheck, readService } from "../../../api/index.ts";
-import { messageOf } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import {
   type CheckDefinition,
@@ -16,6 +15,7 @@ import {
 } from "../../../registry/index.ts";
 import { type ConsulApi, type Json, pick, read, serviceFields, withoutZeros } from "../consul-api.ts";
 import { type Loss, loss } from "../messages.ts";
+import { orReason } from "../refusals.ts";
 
 export interface ConsulService {
   readonly kind: string;
@@ -130,14 +130,6 @@ export async function unpublished(
 /** The files have every field, also those that this release of Heddle does not know. `H2PingUseTLS` defaults to true. */
 function probeFields(type: Json): Json {
   return { ...(withoutZeros(type) as Json), ...(type["H2PING"] ? pick(type, "H2PingUseTLS") : {}) };
-}
-
-function orReason<T>(parse: () => T): T | string {
-  try {
-    return parse();
-  } catch (error) {
-    return messageOf(error);
-  }
 }
 
 /** Leaves out the files that cannot be read. Their checks then have no definition, which the copy reports. */

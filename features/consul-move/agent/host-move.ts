@@ -288,9 +288,10 @@ export class HostMove {
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
     const { consul, settings, servicesDir, registrations, resolvesAll } = this.#options;
     const isImport = this.#progress.stage === "beside";
-    const isConsulUp = await consul().isListening();
+    const [isConsulUp, hasLeader] = await Promise.all([consul().isListening(), consul().hasLeader()]);
     const ports = listenersOf(settings).map(({ protocol, port }) => ({ protocol, port }));
-    const state = { isConsulUp, ports, unit: await this.#findUnit(isConsulUp), resolvesAll: resolvesAll() };
+    const unit = await this.#findUnit(isConsulUp);
+    const state = { isConsulUp, hasLeader, ports, unit, resolvesAll: resolvesAll() };
     try {
       const { plan, found } = await this.#plan(isImport ? "import" : "return");
       const now = await readSettings(consul());

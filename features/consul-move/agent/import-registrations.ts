@@ -13,7 +13,8 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { isSame } from "../consul-api.ts";
-import { type Difference, type Findings, type Loss, loss, noDifference } from "../messages.ts";
+import { addingTo, type Difference, type Findings, type Loss, loss, noDifference } from "../messages.ts";
+import { orReason } from "../refusals.ts";
 import type { ConsulCheck, ConsulRegistrations } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
 
@@ -36,7 +37,7 @@ export function emptyPlan() {
     copied: [],
     steps: [],
   };
-  return { plan, services, checks };
+  return { plan, services, checks, lose: addingTo(plan.losses) };
 }
 
 /** Counts an entry, and returns true if it must be written. */
@@ -63,7 +64,7 @@ export function planImport(
   earlier: readonly string[],
 ): RegistrationsPlan {
   const { state, backend, fileOf } = own;
-  const { plan, services, checks } = emptyPlan();
+  const { plan, services, checks, lose } = emptyPlan();
   const step = (subject: string, run: () => Promise<unknown>) => plan.steps.push({ subject, run });
   const checksOf = Map.groupBy(consul.checks, ([, { serviceId }]) => serviceId);
 
@@ -118,9 +119,7 @@ export function planImport(
   for (const [id, { kind, isNative, definition }] of consul.services) {
     const current = state.service(id);
     if (kind !== "")
-      plan.losses.push(
-        loss("service-mesh", `service ${id} is a ${kind} of the service mesh, which Heddle lacks`),
-      );
+      lose("service-mesh", `service ${id} is a ${kind} of the service mesh, which Heddle lacks`);
     else if (typeof definition === "string") plan.obstacles.push(`service ${id}: ${definition}`);
     else if (current?.meta[registrarMeta.source]) {
       // Registrator has registered it from the same labels.
@@ -132,11 +131,9 @@ export function planImport(
         );
     } else {
       if (isNative)
-        plan.losses.push(
-          loss(
-            "service-mesh",
-            `service ${id} is native to the service mesh, and gets no certificates from Heddle`,
-          ),
+        lose(
+          "service-mesh",
+          `service ${id} is native to the service mesh, and gets no certificates from Heddle`,
         );
       const changedChecks = planChecks(id);
       if (!changedChecks) continue;
@@ -144,11 +141,9 @@ export function planImport(
       const isFromFile = fileOf(`service ${id}`) !== undefined;
       const isEqual = current !== undefined && isSame(serviceJson(current), serviceJson(definition));
       if (isFromFile && !isEqual)
-        plan.losses.push(
-          loss(
-            "definition-files",
-            `service ${id} differs from its definition file, which Heddle follows; reload Consul`,
-          ),
+        lose(
+          "definition-files",
+          `service ${id} differs from its definition file, which Heddle follows; reload Consul`,
         );
       if (!note(services, id, current !== undefined, isEqual || isFromFile))
         registerChecks(changedChecks, id);
@@ -165,11 +160,9 @@ export function planImport(
     const source = meta[registrarMeta.source]
       ? "its container's labels or variables"
       : "its registration in Heddle";
-    plan.losses.push(
-      loss(
-        "further-services",
-        `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
-      ),
+    lose(
+      "further-services",
+      `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
     );
   }
   for (const [id, check] of consul.checks) step(`check ${id}`, () => copyStatus(id, check, own));
@@ -185,12 +178,7 @@ function flawOf(
   if (definition === undefined)
     return `check ${id} has no definition in Consul's data directory; ${filesFix}`;
   if (typeof definition === "string") return `check ${id}: ${definition}`;
-  try {
-    own.assertAccepts({ ...definition, id, serviceId });
-    return undefined;
-  } catch (error) {
-    return messageOf(error);
-  }
+  return orReason(() => void own.assertAccepts({ ...definition, id, serviceId }));
 }
 
 /** Heddle runs the probes itself. The heartbeats of TTL checks go to Consul. */

@@ -1,19 +1,22 @@
 /** Connects the objects of a move to the agent. Loaded only with `--beside-consul`. */
+
 import { statSync } from "node:fs";
 import type { ApiHandler } from "../../../api/index.ts";
 import { waitInBackground } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon/agent/index.ts";
-import { type HostPort, parseHostPort } from "../../../daemon/index.ts";
+import type { HostPort } from "../../../daemon/index.ts";
 import { anonymousSecret, type Rights } from "../../../registry/index.ts";
 import { tokenFix } from "../consul-api.ts";
+import { parseListeners } from "../host/consul-settings.ts";
 import { readDefaultToken } from "../host/default-token.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
 import { spareOffset } from "../host/places.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Order, orderPath, orderShape, questionKind, questionShape } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { Gate } from "./gate.ts";
 import { HostMove, type HostMoveOptions } from "./host-move.ts";
 import { passToConsul } from "./pass-to-consul.ts";
@@ -35,8 +38,6 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
   const settings = files.settings();
   if (!settings) throw lacking(files.paths.settings);
   const consul = following(files, teardown);
-  const parsed = (texts: readonly string[]) =>
-    texts.map((text) => parseHostPort("an address of Consul", text));
   const { http, https, dns } = settings.listeners;
   const listeners = [
     options.http,
@@ -46,7 +47,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
     ...(options.furtherDns ?? []),
   ];
   const spare = [...new Set(listeners.flatMap((each) => each?.port ?? []))];
-  const ports = { http: parsed([...http, ...https]), dns: parsed(dns), spare };
+  const ports = { http: parseListeners([...http, ...https]), dns: parseListeners(dns), spare };
   const redirect = new Redirect({ kernel, clock, files, ports });
   const gate = new Gate({ clock, consul: passToConsul(consul), onBehind: () => move.catchUp() });
   const ofHttp = () => needs.hooks.find((hooks) => hooks.api);
@@ -95,10 +96,7 @@ export function openMove({ options, kernel, clock, log, teardown }: AgentContext
       [questionKind]: async (json: string) => {
         const question = readMessage(questionShape, json);
         if (!question.isSurvey) return JSON.stringify(await move.report(question));
-        throw new FabricError(
-          "MOVE_REFUSED",
-          "move from Consul: the command's server runs 0.10.0; upgrade it",
-        );
+        throw refusal("move from Consul: the command's server runs 0.10.0; upgrade it");
       },
     },
   };

@@ -10,7 +10,6 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { type ConsulApi, isSame, type Json, write } from "../consul-api.ts";
-import { loss } from "../messages.ts";
 import type { ConsulRegistrations } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
 import {
@@ -33,7 +32,7 @@ export function planReturn(
   earlier: readonly string[],
   revoked: ReadonlySet<string>,
 ): RegistrationsPlan {
-  const { plan, services, checks } = emptyPlan();
+  const { plan, services, checks, lose } = emptyPlan();
   /** Consul keeps the token of a registration for its own later writes, so an entry keeps its token while that is valid. */
   const step = (subject: string, path: string, body?: Json) => {
     const put = (token?: string) => write(api, "PUT", `/v1/agent/${path}`, body, token);
@@ -82,11 +81,9 @@ export function planReturn(
     const { id } = service;
     if (service.meta[registrarMeta.source] || service.kind !== "") {
       if (!consul.services.has(id))
-        plan.losses.push(
-          loss(
-            "container-services",
-            `service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`,
-          ),
+        lose(
+          "container-services",
+          `service ${id} belongs to a container's labels or to a proxy, and stays in Heddle`,
         );
       continue;
     }

@@ -3,6 +3,7 @@
  * unit stays active for good: a drop-in makes it a stand-in that runs nothing and starts after Heddle, and then only Consul's
  * process is killed. See systemd.service(5) for `RemainAfterExit`, and for the prefix `-`, which makes any exit a success.
  */
+
 import { execFile } from "node:child_process";
 import {
   accessSync,
@@ -18,9 +19,10 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
-import { argumentsOf } from "../../../base/process/index.ts";
+import { argumentsOf, sendSignal } from "../../../base/process/index.ts";
 import { parseHostPort } from "../../../daemon/index.ts";
 import type { ConsulUnit } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import type { ConsulSettings } from "./consul-settings.ts";
 import { orUndefined } from "./places.ts";
 
@@ -113,14 +115,15 @@ export async function replaceUnit(unit: string, settings: ConsulSettings): Promi
   await systemctl("daemon-reload");
   const [remains, start] = await show(unit, ["RemainAfterExit", "ExecStart"]);
   if (remains !== "yes" || !start?.includes("path=/bin/true "))
-    throw new FabricError("MOVE_REFUSED", `replace ${unit}: another file overrides ${dropIn}`, {
-      fix: "remove that file; `systemctl cat` shows it",
-    });
+    throw refusal(
+      `replace ${unit}: another file overrides ${dropIn}`,
+      "remove that file; `systemctl cat` shows it",
+    );
   // Any other signal could make Consul tell systemd that it stops. This fails if no process is left.
   await systemctl("kill", "--signal=KILL", "--", unit).catch(() => undefined);
   // A container is outside of the unit that has started it.
   const pid = consulProcess(settings);
-  if (pid) orUndefined(() => process.kill(pid, "SIGKILL"));
+  if (pid) sendSignal(pid, "SIGKILL");
   await systemctl("start", "--no-block", "--", unit);
 }
 

@@ -1,4 +1,5 @@
 /** Reads the Consul agent of this host for `--beside-consul`, and saves what a later start needs without it. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -9,6 +10,7 @@ import { readValue } from "../../../base/files/index.ts";
 import { read } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Loss, loss } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { readAgentToken } from "./agent-token.ts";
 import { type ConsulSettings, readSettings } from "./consul-settings.ts";
 import { readDefaultToken } from "./default-token.ts";
@@ -112,12 +114,9 @@ export async function readLosses(
 function assertNotAbandoned(files: MoveFiles): void {
   const { stage } = files.progress();
   if (stage === "beside" || existsSync(files.paths.access) || existsSync(files.paths.redirect)) return;
-  throw new FabricError(
-    "MOVE_REFUSED",
+  throw refusal(
     "start beside Consul: a purge has given this host back to Consul after the switch",
-    {
-      fix: `to rejoin the switched site, delete ${files.paths.progress}; if all hosts are back on Consul, delete Heddle's data directory on each, and begin again`,
-    },
+    `to rejoin the switched site, delete ${files.paths.progress}; if all hosts are back on Consul, delete Heddle's data directory on each, and begin again`,
   );
 }
 

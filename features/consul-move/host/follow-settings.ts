@@ -9,7 +9,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from "../../../daemon/index.ts";
 import { containerDns } from "../../../host/index.ts";
 import { etcdPorts } from "../../../store/index.ts";
-import type { ConsulSettings } from "./consul-settings.ts";
+import { type ConsulSettings, parseListeners } from "./consul-settings.ts";
 import type { FollowedSettings } from "./move-files.ts";
 import { spareOffset } from "./places.ts";
 
@@ -68,7 +68,7 @@ export function followSettings(consul: ConsulSettings, host: HostFacts, given: G
 
 /** Returns the ports of Heddle's servers that Consul has too. */
 export function takenPorts({ listeners }: ConsulSettings, ports: readonly number[]): readonly number[] {
-  const taken = parsed(Object.values(listeners).flat()).map(({ port }) => port);
+  const taken = parseListeners(Object.values(listeners).flat()).map(({ port }) => port);
   return ports.filter((port) => taken.includes(port));
 }
 
@@ -76,18 +76,17 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
   // Go listens on both families for 0.0.0.0.
   const widened = (address: HostPort) =>
     isWildcard(address) && hasIpv6 ? parseHostPort("", `[::]:${address.port}`) : address;
-  const [http, https, dns] = [consul.listeners.http, consul.listeners.https, consul.listeners.dns].map(
-    parsed,
-  );
-  const [first] = http ?? [];
+  const http = parseListeners(consul.listeners.http);
+  const https = parseListeners(consul.listeners.https);
+  const dns = parseListeners(consul.listeners.dns);
   const local =
-    http?.find(({ ip }) => isLoopback(ip)) ?? (first && parseHostPort("", `127.0.0.1:${first.port}`));
-  const further = http?.filter((address) => address !== local) ?? [];
+    http.find(({ ip }) => isLoopback(ip)) ?? (http[0] && parseHostPort("", `127.0.0.1:${http[0].port}`));
+  const further = http.filter((address) => address !== local);
   if (further.length > 0 && consul.acl !== "deny")
     throw refused(
       "client_addr opens plain HTTP to other machines, which Heddle does only with ACLs that deny; turn them on in Consul, or set addresses.http to 127.0.0.1",
     );
-  if (dns?.some((address) => covers(address, containerDns)))
+  if (dns.some((address) => covers(address, containerDns)))
     throw refused(
       `ports.dns takes ${printHostPort(containerDns)} from Heddle's containers; bind Consul's DNS elsewhere`,
     );
@@ -122,7 +121,7 @@ function listeners(consul: ConsulSettings, { hasIpv6 }: HostFacts, given: Given)
     ...follow("http", "addresses.http", local && [local]),
     ...follow("plain-http", "addresses.http", further),
     "plain-http-agent-token":
-      further.length > 0 || (consul.acl !== "off" && https?.some(({ ip }) => !isLoopback(ip)))
+      further.length > 0 || (consul.acl !== "off" && https.some(({ ip }) => !isLoopback(ip)))
         ? "true"
         : undefined,
     ...follow("https", "addresses.https", https),
@@ -175,10 +174,6 @@ function scripts({ scripts }: ConsulSettings, { consulUid }: HostFacts, given: G
 function pairs(values: Readonly<Record<string, string>> = {}): readonly string[] | undefined {
   const texts = Object.entries(values).map(([key, value]) => `${key}=${value}`);
   return texts.length > 0 ? texts : undefined;
-}
-
-function parsed(addresses: readonly string[]): readonly HostPort[] {
-  return addresses.map((text) => parseHostPort("an address of Consul", text));
 }
 
 function refused(why: string): FabricError {

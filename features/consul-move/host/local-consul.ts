@@ -7,7 +7,7 @@ import type { Agent, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
 import { connectionPool, type HttpRequest, sendRequest } from "../../../base/http/index.ts";
-import { readAtMost } from "../../../base/text/index.ts";
+import { parseJson, readAtMost } from "../../../base/text/index.ts";
 import type { Answer, ConsulApi } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
 
@@ -105,6 +105,11 @@ export class LocalConsul implements ConsulApi {
       () => true,
       (error: FabricError) => error.details["errno"] !== "ECONNREFUSED",
     );
+  }
+
+  async hasLeader(): Promise<boolean> {
+    const answer = await this.request("GET", "/v1/status/leader").catch(() => undefined);
+    return answer?.status === 200 && Boolean(parseJson(answer.text));
   }
 
   close(): void {

@@ -16,6 +16,8 @@ test.each<[fields: object, names: string[]]>([
     { DisableRemoteExec: false, RPCRateLimit: 5, DNSRecursors: ["10.0.0.2"] },
     ["DisableRemoteExec", "RPCRateLimit", "DNSRecursors"],
   ],
+  [{ HTTPMaxRequestBodySize: 524_288, DisableKVKeyValidation: true }, []],
+  [{ HTTPMaxRequestBodySize: 2_000_000 }, ["HTTPMaxRequestBodySize"]],
   [{ Telemetry: { FilterDefault: true, StatsdAddr: "10.0.0.2:8125" } }, ["Telemetry.StatsdAddr"]],
   [
     { Telemetry: { PrometheusOpts: { Expiration: "0s", Name: "consul" }, PrometheusRetentionTime: "0s" } },

@@ -19,6 +19,8 @@ const harmless = new RegExp(
     "EnableUI UI.* MetricsPrefix FilterDefault (Allowed|Blocked)Prefixes DisableHostname RetryFailedConfiguration",
     "ACL(Policy|Role|Token|Disabled)TTL (DNS|HTTP)UseCache DNSCacheMaxAge Cache DiscoveryMaxStale UseStreamingBackend",
     "DNSEnableTruncate HTTPMaxConnsPerClient",
+    // Heddle takes the names of keys that Consul validates.
+    "DisableKVKeyValidation",
     // The same setting also stands outside of its group.
     "TLS\\.EnableAgentTLSForChecks",
     // site-losses.ts reports the mesh and other datacenters if they are in use.
@@ -61,6 +63,7 @@ const kept: Readonly<Record<string, IsKept>> = {
   DNSRecursorTimeout: oneOf("2s"),
   DNSSOA: oneOf({ Expire: 86_400, Minttl: 0, Refresh: 3600, Retry: 600 }),
   DNSUDPAnswerLimit: oneOf(3),
+  HTTPMaxRequestBodySize: oneOf(524_288),
   HTTPSHandshakeTimeout: oneOf("5s"),
   KVMaxValueSize: oneOf(524_288),
   MaxQueryTime: oneOf("10m0s"),

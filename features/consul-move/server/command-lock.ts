@@ -1,9 +1,10 @@
 /** Lets one server at a time carry out a command of the move. A server that loses the lock can no longer write to the store. */
+
 import { type Clock, every } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
 import { fencedStore, type Store } from "../../../store/index.ts";
 import { consulMoveLimits } from "../limits.ts";
+import { refusal } from "../refusals.ts";
 import { commandKey as key } from "./keys.ts";
 
 const { commandLeaseMs } = consulMoveLimits;
@@ -27,12 +28,9 @@ export async function withCommandLock<T>(
       if (succeeded)
         return await work(fencedStore(store, { key, createRevision: revision }, () => undefined));
       if (clock.monotonicMs() >= untilMs)
-        throw new FabricError(
-          "MOVE_REFUSED",
+        throw refusal(
           "move from Consul: another command of the move is in progress",
-          {
-            fix: "wait for its end, and see `heddle status`",
-          },
+          "wait for its end, and see `heddle status`",
         );
     }
   } finally {

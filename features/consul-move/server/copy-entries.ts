@@ -35,6 +35,8 @@ export interface CopyOptions {
   /** True if the target's entry of that name is another one, which must not be overwritten. */
   readonly isTaken: (subject: string) => boolean;
   readonly isDryRun: boolean;
+  /** Returns the reason why the target would not create the entry, where a dry run can know it. */
+  readonly whyNotCreated?: (entry: Entry) => string | undefined;
 }
 
 export const subjectOf = ({ noun }: EntryKind, { name }: Entry) => `${noun} ${name}`;
@@ -81,7 +83,7 @@ async function copyKind(kind: EntryKind, options: CopyOptions, copy: Copy): Prom
     else if (entry.flaw) await refuse(entry, entry.flaw);
     else if (current && isSame(current.content, entry.content)) difference.same++;
     else {
-      const foreseen = current ? undefined : kind.whyNotCreated?.(to.api, entry);
+      const foreseen = current ? undefined : options.whyNotCreated?.(entry);
       const why = isDryRun ? foreseen : await refusalOf(() => kind.put(to.api, entry, current));
       if (why) await refuse(entry, why);
       else difference[current ? "change" : "create"].push(entry.name);

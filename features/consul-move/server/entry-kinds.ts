@@ -6,7 +6,16 @@ import * as z from "zod";
 import { messageOf } from "../../../base/errors/index.ts";
 import { Slots } from "../../../base/queue/index.ts";
 import { anonymousTokenId, livenessCheckId, parseGoDuration } from "../../../registry/index.ts";
-import { type ConsulApi, type Json, pick, read, serviceFields, withoutZeros, write } from "../consul-api.ts";
+import {
+  assertWhole,
+  type ConsulApi,
+  type Json,
+  pick,
+  read,
+  serviceFields,
+  withoutZeros,
+  write,
+} from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Loss, loss } from "../messages.ts";
 
@@ -28,8 +37,6 @@ export interface EntryKind {
   readonly isAcl?: true;
   /** True if the lack of this entry could leave a token with more rights than it had. */
   isVital?(entry: Entry): boolean;
-  /** Returns the reason why the target would not create the entry, where a dry run can know it. */
-  whyNotCreated?(api: ConsulApi, entry: Entry): string | undefined;
   list(side: Side): Promise<readonly Entry[]>;
   put(api: ConsulApi, entry: Entry, current: Entry | undefined): Promise<unknown>;
   remove(api: ConsulApi, current: Entry): Promise<unknown>;
@@ -101,7 +108,11 @@ function aclRoutes(path: string, field: string): Pick<EntryKind, "isAcl" | "put"
     isAcl: true,
     put: (api, { content }, current) =>
       write(api, "PUT", current ? pathOf(current) : `/v1/acl/${path}`, content),
-    remove: (api, current) => write(api, "DELETE", pathOf(current)),
+    async remove(api, current) {
+      // Since 1.15, Consul has this status for an entry that has ended meanwhile, as by a logout.
+      const answer = await api.request("DELETE", pathOf(current));
+      if (answer.status !== 404) assertWhole(api, pathOf(current), answer);
+    },
   };
 }
 
@@ -182,11 +193,6 @@ const tokens: EntryKind = {
   noun: "token",
   ...aclRoutes("token", "AccessorID"),
   isVital: ({ name }) => name === anonymousTokenId,
-  whyNotCreated({ name }, { content }) {
-    const leftMs = Date.parse(String(content["ExpirationTime"])) - Date.now();
-    const isRefused = name !== "Heddle" && (leftMs < 60_000 || leftMs > 24 * 3600_000);
-    return isRefused ? "Consul takes only a token that expires after one minute to 24 hours" : undefined;
-  },
   async list(side) {
     const expiryOf = ({ ExpirationTime }: Json) => Date.parse(String(ExpirationTime)) || undefined;
     const listed = (await side.list("/v1/acl/tokens")).filter(
@@ -321,3 +327,4 @@ export const kindsBeforeSessions: readonly EntryKind[] = [
   externalNodes,
 ];
 export const kindsAfterSessions: readonly EntryKind[] = [queries];
+export const allKinds: readonly EntryKind[] = [...kindsBeforeSessions, ...kindsAfterSessions];

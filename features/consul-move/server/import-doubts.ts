@@ -1,6 +1,6 @@
 /** Finds the signs that an import would delete data that is still needed. Pure. */
 import { count } from "../../../base/text/index.ts";
-import { type Loss, loss } from "../messages.ts";
+import { addingTo, type Loss } from "../messages.ts";
 import type { ConsulKeys } from "./consul-keys.ts";
 import { type Copy, deletesAll } from "./copy-entries.ts";
 import type { MoveRecord } from "./move-record.ts";
@@ -16,25 +16,18 @@ export function doubtsAbout(
   // A complete backup lacks the record, and the hosts know only its stage and its round.
   const isRestored = round > 0 && importedIndex === undefined && own.length === 0;
   const tokens = differences.find(({ kind }) => kind === "token")?.delete.length ?? 0;
-  return [
-    ...(isRestored && tokens > 0
-      ? [
-          loss(
-            "own-tokens",
-            `the restored fabric cannot tell its own tokens, so the import would delete ${count(tokens, "token")} that Consul lacks`,
-          ),
-        ]
-      : []),
-    ...(round === 0 && lost > 0
-      ? [loss("own-keys", `the first import would replace or delete ${count(lost, "key")} of this fabric`)]
-      : []),
-    ...(index < (importedIndex ?? 0)
-      ? [loss("older-keys", "Consul's keys are older than those of the last import, as after a restore")]
-      : []),
-    ...(round > 0
-      ? emptied.map(({ kind }) =>
-          loss(`every ${kind}`, `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`),
-        )
-      : []),
-  ];
+  const doubts: Loss[] = [];
+  const lose = addingTo(doubts);
+  if (isRestored && tokens > 0)
+    lose(
+      "own-tokens",
+      `the restored fabric cannot tell its own tokens, so the import would delete ${count(tokens, "token")} that Consul lacks`,
+    );
+  if (round === 0 && lost > 0)
+    lose("own-keys", `the first import would replace or delete ${count(lost, "key")} of this fabric`);
+  if (index < (importedIndex ?? 0))
+    lose("older-keys", "Consul's keys are older than those of the last import, as after a restore");
+  for (const { kind } of round > 0 ? emptied : [])
+    lose(`every ${kind}`, `Consul has no ${kind}, so Heddle's copy would lose every ${kind}`);
+  return doubts;
 }

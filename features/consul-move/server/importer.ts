@@ -4,8 +4,9 @@
  * Always holds: nothing is written before a rehearsal has found no obstacle, and nothing is deleted after an answer that is
  * filtered, older than the last import, or empty. Only the final copy of a switch has sessions, so Heddle has no lock before it.
  */
+
 import * as z from "zod";
-import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   anonymousTokenId,
   assertKey,
@@ -20,6 +21,7 @@ import type { Store } from "../../../store/index.ts";
 import { type ConsulApi, read, tokenFix } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
 import type { Loss } from "../messages.ts";
+import { orReason, refusal } from "../refusals.ts";
 import { compareKeys } from "./compare-keys.ts";
 import {
   type ConsulKeys,
@@ -29,7 +31,7 @@ import {
   readSessions,
 } from "./consul-keys.ts";
 import { type Copy, type CopyOptions, copyEntries, emptyCopy, subjectOf } from "./copy-entries.ts";
-import { type EntryKind, kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts";
+import { allKinds, type EntryKind, kindsAfterSessions, kindsBeforeSessions, Side } from "./entry-kinds.ts";
 import { type AclMode, heddleApi, inRehearsal } from "./heddle-api.ts";
 import type { HiddenDelays } from "./hidden-delays.ts";
 import { doubtsAbout } from "./import-doubts.ts";
@@ -65,16 +67,13 @@ export async function assertManages({ consul, acl }: Sides): Promise<string | un
   if (acl === "off") return undefined;
   const { AccessorID, Policies } = await read(consul, "/v1/acl/token/self", selfShape);
   if (Policies?.length === 1 && Policies[0]?.ID === managementPolicyId) return AccessorID;
-  throw new FabricError(
-    "MOVE_REFUSED",
+  throw refusal(
     "read Consul's data: this server's token must have the policy global-management, and no other",
-    {
-      fix: tokenFix,
-    },
+    tokenFix,
   );
 }
 
-export function kindsFor({ acl }: Sides, kinds: readonly EntryKind[]): readonly EntryKind[] {
+export function kindsFor({ acl }: Sides, kinds = allKinds): readonly EntryKind[] {
   return kinds.filter(({ isAcl }) => acl !== "off" || !isAcl);
 }
 
@@ -106,7 +105,7 @@ export class Importer {
     const { registry, acl, valueBytesMax = registryLimits.kvValueBytesMax } = this.#sides;
     await assertManages(this.#sides);
     await registry.barrier();
-    const all = kindsFor(this.#sides, [...kindsBeforeSessions, ...kindsAfterSessions]);
+    const all = kindsFor(this.#sides);
     this.#own = new Set(record.round > 0 ? record.own : await this.#existing(all));
     const rehearsed = emptyCopy();
     await inRehearsal(registry, acl, (api) =>
@@ -122,23 +121,13 @@ export class Importer {
     const doubts = doubtsAbout(keys, record, changes.difference, copy);
     const known = new Set(copy.losses.map(({ text }) => text));
     copy.losses.push(...doubts, ...rehearsed.losses.filter(({ text }) => !known.has(text)));
-    const refusalOf = (check: () => void) => {
-      try {
-        check();
-      } catch (error) {
-        copy.obstacles.push(messageOf(error));
-      }
-    };
-    for (const [{ key, value }] of changes.puts) {
-      refusalOf(() => assertKey(key));
-      refusalOf(() => assertValue(key, value, valueBytesMax));
-    }
-    refusalOf(() =>
-      assertRoom(
-        registry,
-        changes.puts.map(([desired]) => desired),
-      ),
-    );
+    const written = changes.puts.map(([desired]) => desired);
+    const flaws = written.flatMap(({ key, value }) => [
+      orReason(() => assertKey(key)),
+      orReason(() => assertValue(key, value, valueBytesMax)),
+    ]);
+    for (const flaw of [...flaws, orReason(() => assertRoom(registry, written))])
+      if (typeof flaw === "string") copy.obstacles.push(flaw);
     for (const key of new Set(keys.garbled))
       copy.obstacles.push(`the name of key ${key} is not UTF-8; rename or delete it in Consul`);
     for (const [id, spec] of sessions) {
@@ -154,10 +143,9 @@ export class Importer {
 
   /** Makes the reads of the final copy, so that its time can be measured. */
   async rehearse(): Promise<void> {
-    const kinds = kindsFor(this.#sides, [...kindsBeforeSessions, ...kindsAfterSessions]);
     await Promise.all([
       this.#readKeys(true),
-      copyEntries(kinds, { ...this.#options(true), isDryRun: true }, emptyCopy()),
+      copyEntries(kindsFor(this.#sides), { ...this.#options(true), isDryRun: true }, emptyCopy()),
     ]);
   }
 

@@ -6,7 +6,7 @@
 import type { Clock } from "../../../base/clock/index.ts";
 import type { Problem } from "../../../base/problems/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
-import { memberStatus, readMembers } from "../consul-members.ts";
+import { readMembers } from "../consul-members.ts";
 import { markOf, readAllKeys, readKeysIndex, readSessions } from "./consul-keys.ts";
 import { inParallel } from "./copy-entries.ts";
 import type { KeysMark } from "./move-record.ts";
@@ -33,9 +33,7 @@ export class LeftConsul {
   /** Finds the members of Consul that are no nodes of the fabric. Without an answer there are none, because Consul is stopped at some time. */
   async findStrangers(consul: ConsulApi, isNode: (name: string) => boolean): Promise<void> {
     const members = await readMembers(consul).catch(() => []);
-    this.#strangers = members.flatMap(({ Name, Status }) =>
-      Status === memberStatus.alive && !isNode(Name.toLowerCase()) ? Name : [],
-    );
+    this.#strangers = members.flatMap(({ Name, node, isAlive }) => (isAlive && !isNode(node) ? Name : []));
   }
 
   async renewSessions(consul: ConsulApi, indexMax: number): Promise<void> {

@@ -5,6 +5,7 @@
  * and records the new authority. Any failure before that last write ends the hold on the previous side.
  * No command ends with a host redirected while Consul is the authority.
  */
+
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
@@ -12,6 +13,7 @@ import { isGathering } from "../../../ipam/index.ts";
 import { type DnsRights, dnsRightsKey, parseGoDuration, type SessionSpec } from "../../../registry/index.ts";
 import { consulMoveLimits } from "../limits.ts";
 import { type Findings, isAhead, isHeld, loss, type Outcome, plainKey, type Stage } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { type ConsulKeys, markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
 import { type Copy, emptyCopy } from "./copy-entries.ts";
 import { Importer, type Sides } from "./importer.ts";
@@ -33,11 +35,9 @@ const { holdMaxMs, holdGraceMs, orderWaitMs, switchAttemptsMax } = consulMoveLim
 /** Time that a hold needs besides the copy: for the agents, and for two writes. */
 const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
-const repeatImport = "the last import was made for a switch; repeat `heddle consul import`";
-export const changedKeys = "Consul's keys have changed since the last import; repeat `heddle consul import`";
 const writtenPast = "Consul's keys have changed since the switch; `heddle status` names them";
 const unasked =
-  "this server cannot ask Consul for the hosts and writes that would end with it; run the command on another server";
+  "this server cannot ask Consul for the hosts and writes that would end with it; use a server whose Consul runs, set this one up again with a valid CONSUL_HTTP_TOKEN, or stop Consul's servers";
 const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
@@ -66,11 +66,8 @@ export class MoveCommand {
     const ahead = [...survey.reports.values()].filter((report) => isAhead(report, stored.record));
     const [latest] = ahead.sort((a, b) => b.round - a.round);
     if (latest) {
-      const stage = ({ switching: "beside", returning: "switched" } as Partial<Record<Stage, Stage>>)[
-        latest.stage
-      ];
       stored = await change({
-        stage: stage ?? latest.stage,
+        stage: endOf(latest).stage ?? latest.stage,
         round: latest.round + 1,
         redirected: [],
         left: undefined,
@@ -98,16 +95,9 @@ export class MoveCommand {
     if (isDryRun) return this.#outcome(copy, ofSite);
     const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
     assertAccepted("import from Consul", [{ obstacles, losses: [...doubts] }], accepted);
-    const unfinished = { obstacle: "the import was interrupted", incomplete: undefined };
-    const { copy: imported, keys } = await this.#import(importer, unfinished);
+    const imported = await this.#import(importer);
     await this.#confirm(orderWaitMs).catch(() => undefined);
-    // A finish without a switch needs these findings if Consul is stopped by then.
-    const found = joined(ofSite, await this.#compare(keys));
-    const names = [...copy.losses, ...found.losses].flatMap((each) =>
-      doubts.includes(each) ? [] : each.name,
-    );
-    await this.#write({ round: this.#record.round, lost: [...new Set(names)], obstacle: found.obstacles[0] });
-    return this.#outcome(imported, found);
+    return this.#outcome(imported.copy, ofSite);
   }
 
   async switchToHeddle({ isDryRun, accepted }: Choices): Promise<Outcome> {
@@ -136,7 +126,7 @@ export class MoveCommand {
     await delays.waitOut(consul);
     return this.#switch("switching", holdMs, ofSite, {
       prepare: async () => {
-        const { keys } = await this.#import(importer, { incomplete: repeatImport });
+        const { keys } = await this.#import(importer);
         await this.#confirm(orderWaitMs);
         // A repeated attempt finds the hosts redirected.
         if (this.#record.redirected.length > 0) return;
@@ -196,16 +186,7 @@ export class MoveCommand {
         // The next import keeps what Consul has refused, but no token, which nobody could revoke meanwhile.
         const kept = copy.skipped.filter((subject) => !subject.startsWith("token "));
         const own = [...new Set([...this.#record.own, ...kept])];
-        return {
-          copy,
-          change: {
-            stage: "beside",
-            own,
-            wasRestored: undefined,
-            redirected: this.#nodes,
-            incomplete: repeatImport,
-          },
-        };
+        return { copy, change: { stage: "beside", own, wasRestored: undefined, redirected: this.#nodes } };
       },
     });
     // A client of a node without Consul must not go on seeing itself as a holder. The next import repeats this.
@@ -214,25 +195,17 @@ export class MoveCommand {
     return outcome;
   }
 
-  async finish(isWithoutSwitch: boolean, { isDryRun, accepted }: Choices): Promise<Outcome> {
-    const { stage, importedIndex } = this.#record;
-    if (stage === "beside" && (!isWithoutSwitch || importedIndex === undefined))
-      throw refused("finish the move", [
-        "Consul is still the authority; first run `heddle consul switch`, or add --without-switch if no client has written since `heddle consul import`",
-      ]);
-    const { changes, ...plan } = planFinish(this.#survey);
-    const { obstacles, losses } = joined(await this.#leftBehind(), { ...plan, losses: [] });
+  async finish({ isDryRun, accepted }: Choices): Promise<Outcome> {
+    const { stage } = this.#record;
+    if (stage === "beside")
+      throw refused("finish the move", ["Consul is still the authority; first run `heddle consul switch`"]);
+    const { changes, obstacles: ofHosts } = planFinish(this.#survey);
+    const behind = stage === "finished" ? joined() : await this.#leftBehind();
+    const { obstacles, losses } = joined(behind, { obstacles: ofHosts, losses: [] });
     if (!isDryRun || obstacles.length > 0)
       assertAccepted("finish the move", [{ obstacles, losses }], accepted);
     const outcome = () => this.#outcome({ ...emptyCopy(), losses, notes: changes });
     if (isDryRun) return outcome();
-    const finished = {
-      stage: "finished",
-      wasAborted: false,
-      redirected: [],
-      own: [],
-      skipped: [],
-    } satisfies Partial<MoveRecord>;
     // Hosts that join later lack Consul's default token. If every host resolves all names, they may do so too.
     const { acl, store } = this.#sides;
     const resolves = [...this.#survey.reports.values()].map(({ survey }) => survey?.resolvesAll);
@@ -242,7 +215,8 @@ export class MoveCommand {
         success: [{ op: "put", key: dnsRightsKey, value: Buffer.from("own" satisfies DnsRights) }],
       });
     // A host that has finished reads no further order.
-    if (stage !== "finished") await this.#write(finished);
+    if (stage !== "finished")
+      await this.#write({ stage: "finished", wasAborted: false, redirected: [], own: [], skipped: [] });
     await this.#confirm(orderWaitMs);
     return outcome();
   }
@@ -263,7 +237,7 @@ export class MoveCommand {
     return [...this.#survey.reports.keys()];
   }
 
-  async #import(importer: Importer, change: Partial<MoveRecord>) {
+  async #import(importer: Importer) {
     // The record fences Heddle's copy, and names the entries that are its own.
     if (this.#record.round === 0) await this.#write({ own: importer.own });
     // The record also keeps new tenants out, but another server may have added one just before.
@@ -271,7 +245,7 @@ export class MoveCommand {
     const obstacles = tenantObstacles(this.#sides.registry);
     if (obstacles.length > 0) throw refused("import from Consul", obstacles);
     const { copy, keys } = await importer.copy(false);
-    await this.#write({ importedIndex: keys.index, skipped: copy.skipped, ...change });
+    await this.#write({ importedIndex: keys.index, skipped: copy.skipped });
     return { copy, keys };
   }
 
@@ -288,41 +262,19 @@ export class MoveCommand {
 
   /** Finds the clients and the data that would end with Consul. The operator may have stopped some of its agents, or all. */
   async #leftBehind(): Promise<Findings> {
-    const { stage, importedIndex = 0, incomplete, lost = [], obstacle, left: mark } = this.#record;
+    const { left: mark } = this.#record;
     const { consul, left } = this.#sides;
-    if (stage === "finished") return joined();
-    const members = await uncoveredMembers(consul, this.#survey, true).catch(() => undefined);
-    const obstacles = [...(members?.values() ?? [])];
-    const isUp = this.#survey.reports.values().some(({ survey }) => survey?.isConsulUp);
-    if (stage !== "beside") {
-      const isExamined =
-        !mark ||
-        (await left.examine(consul, mark).then(
-          () => true,
-          () => false,
-        ));
-      const isWritten = left.problems(mark).some(({ code }) => code === "consul-written-after-switch");
-      const losses = [
-        ...(isUp && !(members && isExamined) ? [loss("unproved-finish", unasked)] : []),
-        ...(isWritten ? [loss("later-changes", writtenPast)] : []),
-      ];
-      return { obstacles, losses };
+    const obstacles: string[] = [];
+    try {
+      obstacles.push(...(await uncoveredMembers(consul, this.#survey, true)).values());
+      if (mark) await left.examine(consul, mark);
+    } catch (error) {
+      // A Consul without a leader has ended already, so only the results of the watch remain.
+      if (this.#survey.reports.values().some(({ survey }) => survey?.hasLeader))
+        obstacles.push(`${unasked} (${faultOf(error).summary})`);
     }
-    const index = await readKeysIndex(consul).catch(() => 0);
-    const outdated = index > importedIndex ? changedKeys : incomplete;
-    const isWhole = index > 0 && this.#survey.reports.values().every(({ survey }) => survey?.isConsulUp);
-    if (!isWhole && obstacle) obstacles.push(`${obstacle}; then repeat \`heddle consul import\``);
-    const now = isWhole
-      ? joined(await this.#findings(), await this.#compare(await readAllKeys(consul)))
-      : joined();
-    const losses = lost
-      .filter((name) => !now.losses.some((each) => each.name === name))
-      .map((name) => loss(name, `the last import has listed ${name}`));
-    if (isUp && !(members && index > 0)) losses.push(loss("unproved-finish", unasked));
-    return joined(
-      { obstacles, losses: outdated ? [loss("later-changes", outdated), ...losses] : losses },
-      now,
-    );
+    const isWritten = left.problems(mark).some(({ code }) => code === "consul-written-after-switch");
+    return { obstacles, losses: isWritten ? [loss("later-changes", writtenPast)] : [] };
   }
 
   async #switch(
@@ -459,7 +411,7 @@ function assertAccepted(action: string, all: readonly Findings[], accepted: read
 
 function refused(action: string, [first, ...more]: readonly string[], advice = ""): FabricError {
   const rest = more.length > 0 ? ` (and ${more.length} more)` : "";
-  return new FabricError("MOVE_REFUSED", `${action}: ${first}${rest}${advice}`);
+  return refusal(`${action}: ${first}${rest}${advice}`);
 }
 
 function changedMeanwhile(what: string): FabricError {

@@ -1,9 +1,10 @@
 /** The one record of a move. The write that changes its stage is the moment at which the authority changes. */
+
 import * as z from "zod";
-import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { putRecord, readKeys, type Store } from "../../../store/index.ts";
 import { isHeld, type Order, stageShape } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { commandKey, moveKey } from "./keys.ts";
 
 const keysMarkShape = z.object({ index: z.number(), neverLocked: z.int() });
@@ -23,12 +24,6 @@ const recordShape = z.object({
   skipped: z.array(z.string()),
   /** The index of Consul's keys at the last import; absent before the first one is complete. */
   importedIndex: z.number().optional(),
-  /** The reason why the last import cannot be taken as Consul's final state. */
-  incomplete: z.string().optional(),
-  /** The names of the losses that the last import has listed. */
-  lost: z.array(z.string()).optional(),
-  /** The first obstacle that the last import has listed. */
-  obstacle: z.string().optional(),
   /** True if a snapshot was restored since the switch. */
   wasRestored: z.boolean().optional(),
   /** The highest index of a session that Consul had at the switch. */
@@ -59,12 +54,9 @@ export interface StoredMove {
 export function parseMove(text: string | Uint8Array | undefined): MoveRecord {
   const record = text === undefined ? noMove : recordShape.safeParse(parseJson(text)).data;
   if (record) return record;
-  throw new FabricError(
-    "MOVE_REFUSED",
+  throw refusal(
     "read the state of the move from Consul: the record has an unknown form",
-    {
-      fix: "install the same release on all servers",
-    },
+    "install the same release on all servers",
   );
 }
 
@@ -97,7 +89,7 @@ export function isUnderWay({ stage, redirected }: MoveRecord): boolean {
 }
 
 /** Returns the change that ends a hold on the side where it began, and gives Consul its ports back if it is that side. */
-export function endOf({ stage }: MoveRecord): Partial<MoveRecord> {
+export function endOf({ stage }: Pick<MoveRecord, "stage">): Partial<MoveRecord> {
   if (!isHeld(stage)) return { redirected: [] };
   return { stage: stage === "returning" ? "switched" : "beside", wasAborted: true, redirected: [] };
 }

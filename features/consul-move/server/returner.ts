@@ -5,6 +5,7 @@
  * goes to a guard: a session like the holder's that nobody renews. The key thus becomes free as if the holder had vanished,
  * unless the holder releases it while the hosts are still redirected.
  */
+import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import {
@@ -13,10 +14,11 @@ import {
   registryLimits,
   type SessionEntry,
 } from "../../../registry/index.ts";
-import { assertWhole, write } from "../consul-api.ts";
-import { guardName, loss } from "../messages.ts";
+import { assertWhole, read, write } from "../consul-api.ts";
+import { addingTo, guardName } from "../messages.ts";
 import { compareKeys, type KeyChanges } from "./compare-keys.ts";
 import { type ConsulKey, delayedKeys, readAllKeys, readSessions, txnOperationsMax } from "./consul-keys.ts";
+import { isOddKey, whyExpiryRefused } from "./consul-refusals.ts";
 import {
   type Copy,
   type CopyOptions,
@@ -37,8 +39,7 @@ const txnBytesMax = 300 * 1024;
 /** Consul's default limit of a value. */
 const valueBytesMax = 512 * 1024;
 
-/** Consul cleans the path of a request, and its newer releases refuse a space at either end. */
-const oddName = /^[\s/]|\s$|\/\/|(?:^|\/)\.\.?(?:\/|$)/;
+const selfShape = z.object({ Config: z.object({ Version: z.string() }) });
 
 /** `bulk` copies all but the locked keys while clients still write. `final` needs the hold. */
 export type ReturnStep = "dry run" | "bulk" | "final";
@@ -47,6 +48,8 @@ export class Returner {
   readonly #sides: Sides;
   readonly #from: Side;
   readonly #to: Side;
+  /** The release of Consul. */
+  #version = "";
   /** True once a guard holds a key. */
   hasGuards = false;
 
@@ -60,13 +63,13 @@ export class Returner {
   async copy({ own, skipped, wasRestored }: MoveRecord, step: ReturnStep): Promise<Copy> {
     const { consul, registry } = this.#sides;
     const ownToken = await assertManages(this.#sides);
+    this.#version ||= (await read(consul, "/v1/agent/self", selfShape)).Config.Version;
     const copy = emptyCopy();
+    const lose = addingTo(copy.losses);
     if (wasRestored)
-      copy.losses.push(
-        loss(
-          "restored-snapshot",
-          "a snapshot was restored in Heddle, so Consul would lose what that snapshot lacks",
-        ),
+      lose(
+        "restored-snapshot",
+        "a snapshot was restored in Heddle, so Consul would lose what that snapshot lacks",
       );
     const sessions = await readSessions(consul);
     const options: CopyOptions = {
@@ -81,27 +84,24 @@ export class Returner {
         (Boolean(content["Session"]) && (step !== "final" || !sessions.has(String(content["Session"])))),
       isTaken: () => false,
       isDryRun: step === "dry run",
+      whyNotCreated: ({ content }) => whyExpiryRefused(content, this.#version, Date.now()),
     };
     await registry.barrier();
     const kinds = kindsFor(this.#sides, kindsBeforeSessions);
     const keepsAcls = ownToken !== undefined && (await isFederated(consul, registry.datacenter));
     if (keepsAcls)
-      copy.losses.push(
-        loss(
-          "shared-acls",
-          "Consul's ACLs stay as they are, because other datacenters share them; repeat your changes since the switch there",
-        ),
+      lose(
+        "shared-acls",
+        "Consul's ACLs stay as they are, because other datacenters share them; repeat your changes since the switch there",
       );
     const [{ keys }] = await Promise.all([
       readAllKeys(consul),
       copyEntries(keepsAcls ? kinds.filter(({ isAcl }) => !isAcl) : kinds, options, copy),
     ]);
     if (ownToken && !registry.acl.tokens.get(ownToken))
-      copy.losses.push(
-        loss(
-          "move-token",
-          `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
-        ),
+      lose(
+        "move-token",
+        `token ${ownToken} is deleted in Heddle, but valid in Consul, where the move needs it; delete it there afterwards`,
       );
     const created = copy.differences.find(({ kind }) => kind === "token")?.create ?? [];
     const ofLogins = created.filter((id) => registry.acl.tokens.get(id)?.authMethod);
@@ -111,22 +111,18 @@ export class Returner {
       );
     const known = new Set(keys.map(({ key }) => key));
     const { desired = [], odd = [] } = Object.groupBy(registry.kvList(""), ({ key }) =>
-      oddName.test(key) && !known.has(key) ? "odd" : "desired",
+      isOddKey(key, this.#version) && !known.has(key) ? "odd" : "desired",
     );
     const oddNames = someOf(odd.map(({ key }) => JSON.stringify(key)));
     if (odd.length > 0)
-      copy.losses.push(
-        loss("key-names", `Consul's API cannot address ${oddNames}, so rename or lose these keys`),
-      );
+      lose("key-names", `Consul's API cannot address ${oddNames}, so rename or lose these keys`);
     const { puts, deletes, difference } = compareKeys(desired, keys);
     for (const [{ key, value }] of puts)
       if (value.length > valueBytesMax)
-        copy.losses.push(loss("large-keys", `key ${key} needs a higher kv_max_value_size in Consul`));
+        lose("large-keys", `key ${key} needs a higher kv_max_value_size in Consul`);
     const timed = desired.flatMap(({ key, lease }) => (lease ? key : []));
     if (timed.length > 0)
-      copy.losses.push(
-        loss("key-ttls", `${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`),
-      );
+      lose("key-ttls", `${count(timed.length, "key")} with a TTL would not expire: ${someOf(timed)}`);
     const guarded = desired.flatMap(({ key, session }) => (session && !sessions.has(session) ? key : []));
     if (guarded.length > 0)
       copy.notes.push(
@@ -136,11 +132,9 @@ export class Returner {
       (key) => !parseGoDuration(registry.session(registry.kv(key)?.session ?? "")?.ttl ?? ""),
     );
     if (unaware.length > 0)
-      copy.losses.push(
-        loss(
-          "locks-without-ttl",
-          `the holders of ${someOf(unaware)} renew no session, and may not notice their loss; stop them first`,
-        ),
+      lose(
+        "locks-without-ttl",
+        `the holders of ${someOf(unaware)} renew no session, and may not notice their loss; stop them first`,
       );
     const isFree = (entry: KvRecord | undefined) => entry?.session === undefined;
     if (step === "bulk")
@@ -152,7 +146,7 @@ export class Returner {
     await copyEntries(kindsAfterSessions, options, copy);
     copy.differences.push(difference);
     for (const { kind } of copy.differences.filter(deletesAll))
-      copy.losses.push(loss(`every ${kind}`, `Heddle has no ${kind}, so Consul would lose every ${kind}`));
+      lose(`every ${kind}`, `Heddle has no ${kind}, so Consul would lose every ${kind}`);
     return copy;
   }
 
@@ -182,7 +176,7 @@ export class Returner {
   /** A session takes each delayed key and ends at once, which starts the rest of the delay in Consul. */
   async #continueDelays(): Promise<void> {
     const { consul, registry } = this.#sides;
-    const delays = new Map([...registry.lockDelays()].filter(([key]) => !oddName.test(key)));
+    const delays = new Map([...registry.lockDelays()].filter(([key]) => !isOddKey(key, this.#version)));
     for (const key of await delayedKeys(consul, [...delays.keys()])) delays.delete(key);
     await inParallel([...delays], async ([key, lockDelayMs]) => {
       const entry = registry.kv(key);

@@ -71,8 +71,8 @@ export function consulMoveOperations(
     command(
       "finish",
       "Ends the move: Heddle takes Consul's place on every host.",
-      z.strictObject({ ...choices, withoutSwitch: flag("Take the last import as Consul's final state.") }),
-      (move, body) => move.finish(body.withoutSwitch, chosen(body)),
+      z.strictObject(choices),
+      (move, body) => move.finish(chosen(body)),
     ),
   ];
 }

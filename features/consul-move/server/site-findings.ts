@@ -1,9 +1,8 @@
 /** The obstacles and losses that concern the hosts and the site as a whole. */
-import * as z from "zod";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { declaredSetsIn, declaredSetsPrefix } from "../../../registry/index.ts";
-import { type ConsulApi, read } from "../consul-api.ts";
-import { memberStatus, readMembers } from "../consul-members.ts";
+import type { ConsulApi } from "../consul-api.ts";
+import { readMembers } from "../consul-members.ts";
 import {
   type ConsulUnit,
   type Findings,
@@ -14,7 +13,7 @@ import {
 } from "../messages.ts";
 import type { Sides } from "./importer.ts";
 import { type SiteHosts, type Survey, withoutOption } from "./site-hosts.ts";
-import { siteLosses } from "./site-losses.ts";
+import { lossesOfWayBack, siteLosses } from "./site-losses.ts";
 
 const copiedSections = ["keys", "queries", "services"];
 const withoutUnit =
@@ -28,31 +27,23 @@ export async function siteFindings(
 ): Promise<Findings> {
   const members = await uncoveredMembers(consul, survey);
   const onHosts = hostFindings(survey.reports, "survey");
-  const others = [...survey.silent].filter(([node]) => !members.has(node));
+  const { withoutConsul = [], down = [] } = Object.groupBy(
+    [...survey.silent].filter(([node]) => !members.has(node)),
+    ([, why]) => (why === withoutOption ? "withoutConsul" : "down"),
+  );
   const obstacles = [
     ...members.values(),
-    ...others.flatMap(([node, why]) =>
-      why === withoutOption ? [] : `node ${node} could return on the wrong side: ${why}`,
-    ),
+    ...down.map(([node, why]) => `node ${node} could return on the wrong side: ${why}`),
     ...onHosts.obstacles,
     ...tenantObstacles(registry),
+    ...(stage === "beside" ? await setsWithConsulsData(store) : []),
   ];
-  if (stage === "beside") obstacles.push(...(await setsWithConsulsData(store)));
-  const withoutConsul = others.flatMap(([node, why]) => (why === withoutOption ? node : []));
-  const ofWayBack =
-    withoutConsul.length > 0
-      ? [
-          loss(
-            "nodes-without-consul",
-            `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
-          ),
-        ]
-      : [];
-  if (stage !== "beside" && (await read(consul, "/v1/event/list", z.array(z.unknown()).nullable()))?.length)
-    ofWayBack.push(
-      loss("events", "watches of events would get Consul's earlier events again; stop their handlers first"),
-    );
-  const ofSite = stage === "beside" ? await siteLosses(consul, registry.datacenter) : ofWayBack;
+  const ofSite = await (stage === "beside"
+    ? siteLosses(consul, registry.datacenter)
+    : lossesOfWayBack(
+        consul,
+        withoutConsul.map(([node]) => node),
+      ));
   return { obstacles, losses: [...ofSite, ...onHosts.losses] };
 }
 
@@ -179,17 +170,11 @@ export async function uncoveredMembers(
   mayBeStopped = false,
 ): Promise<Map<string, string>> {
   const obstacles = new Map<string, string>();
-  for (const { Name, Status } of await readMembers(consul)) {
-    const node = Name.toLowerCase();
-    if (Status === memberStatus.alive ? reports.has(node) : mayBeStopped || Status === memberStatus.left)
-      continue;
+  for (const { Name, node, isAlive } of await readMembers(consul)) {
+    if (isAlive ? reports.has(node) : mayBeStopped) continue;
     const why = silent.get(node) ?? "no agent of Heddle runs there; join the host with --beside-consul";
-    obstacles.set(
-      node,
-      Status === memberStatus.alive
-        ? `Consul's member ${Name} takes no part: ${why}`
-        : `Consul's member ${Name} has failed, and could return on the wrong side; start it, or run \`consul force-leave ${shellWord(Name)}\` if it is gone for good`,
-    );
+    const failed = `has failed, and could return on the wrong side; start it, or run \`consul force-leave ${shellWord(Name)}\` if it is gone for good`;
+    obstacles.set(node, `Consul's member ${Name} ${isAlive ? `takes no part: ${why}` : failed}`);
   }
   return obstacles;
 }

@@ -1,9 +1,11 @@
 /** Asks the agents of the site how far they have followed the move. */
+
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import { type HostReport, hostReportShape, type Question, questionKind } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 
 type Reply = { readonly json: string } | { readonly reason: string };
 
@@ -44,9 +46,10 @@ export class SiteHosts {
     const { reports, silent } = await this.ask(live, { wants: "survey" });
     const outdated = [...silent].flatMap(([node, reason]) => (reason === otherRelease ? node : []));
     if (outdated.length > 0)
-      throw new FabricError("MOVE_REFUSED", `move from Consul: another release runs on ${someOf(outdated)}`, {
-        fix: "upgrade all hosts, and repeat the command; the site stays on its side meanwhile",
-      });
+      throw refusal(
+        `move from Consul: another release runs on ${someOf(outdated)}`,
+        "upgrade all hosts, and repeat the command; the site stays on its side meanwhile",
+      );
     const why = (node: string) =>
       `its agent is down; start it, or run \`heddle node forget ${shellWord(node)}\` if the host is gone for good`;
     return { reports, silent: new Map([...silent, ...down.map((node) => [node, why(node)] as const)]) };

@@ -1,8 +1,8 @@
-/** Finds the parts of a Consul site for which Heddle has no counterpart. */
+/** Finds the parts of a site for which the other side has no counterpart. */
 import * as z from "zod";
 import { count, parseJson, someOf } from "../../../base/text/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
-import { type Loss, loss } from "../messages.ts";
+import { addingTo, type Loss } from "../messages.ts";
 
 const configKinds =
   `service-defaults proxy-defaults service-router service-splitter service-resolver ingress-gateway terminating-gateway
@@ -25,29 +25,36 @@ export async function siteLosses(consul: ConsulApi, datacenter: string): Promise
     return Array.isArray(found) ? found : [];
   };
   const losses: Loss[] = [];
-  const note = (found: readonly unknown[], lost: Loss) => found.length > 0 && losses.push(lost);
-  const intentions = await list("/v1/connect/intentions");
-  note(
-    intentions,
-    loss(
+  const lose = addingTo(losses);
+  const intentions = (await list("/v1/connect/intentions")).length;
+  if (intentions > 0)
+    lose(
       "service-mesh",
-      `the service mesh has ${count(intentions.length, "intention")}, which Heddle does not enforce`,
-    ),
-  );
-  for (const kind of configKinds)
-    note(
-      await list(`/v1/config/${kind}`),
-      loss("service-mesh", `the configuration entries of the kind ${kind} belong to the service mesh`),
+      `the service mesh has ${count(intentions, "intention")}, which Heddle does not enforce`,
     );
+  for (const kind of configKinds)
+    if ((await list(`/v1/config/${kind}`)).length > 0)
+      lose("service-mesh", `the configuration entries of the kind ${kind} belong to the service mesh`);
   const others = (await list("/v1/catalog/datacenters")).map(String).filter((name) => name !== datacenter);
-  note(
-    others,
-    loss(
+  if (others.length > 0)
+    lose(
       "wan-federation",
       `WAN federation with ${someOf(others)} ends: their clients would still reach this Consul, and this site's clients no longer reach theirs`,
-    ),
-  );
+    );
   const peers = (await list("/v1/peerings")).map((peering) => String(Object(peering).Name));
-  note(peers, loss("peerings", `the peering with ${someOf(peers)} ends`));
+  if (peers.length > 0) lose("peerings", `the peering with ${someOf(peers)} ends`);
+  return losses;
+}
+
+export async function lossesOfWayBack(consul: ConsulApi, withoutConsul: readonly string[]): Promise<Loss[]> {
+  const losses: Loss[] = [];
+  const lose = addingTo(losses);
+  if (withoutConsul.length > 0)
+    lose(
+      "nodes-without-consul",
+      `no Consul agent runs on ${someOf(withoutConsul)}: its services stay in Heddle, and its clients can no longer write keys`,
+    );
+  if ((await read(consul, "/v1/event/list", z.array(z.unknown()).nullable()))?.length)
+    lose("events", "watches of events would get Consul's earlier events again; stop their handlers first");
   return losses;
 }

@@ -1,7 +1,8 @@
 /** A server's work in a move: it runs the commands, ends a switch whose server is lost, and watches the Consul of its host. */
+
 import { type ApiHandler, type ApiRequest, type ComponentStatus, problemRows } from "../../../api/index.ts";
 import { type Clock, Runner } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
 import type { Registry } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -10,12 +11,13 @@ import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
 import { consulMoveLimits } from "../limits.ts";
 import type { Order, Outcome } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { withCommandLock } from "./command-lock.ts";
-import { markOf, readAllKeys, readKeysIndex } from "./consul-keys.ts";
+import { markOf, readAllKeys } from "./consul-keys.ts";
 import type { AclMode } from "./heddle-api.ts";
 import { HiddenDelays } from "./hidden-delays.ts";
 import { LeftConsul } from "./left-consul.ts";
-import { changedKeys, MoveCommand } from "./move-command.ts";
+import { MoveCommand } from "./move-command.ts";
 import { endOf, isUnderWay, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
 import { SiteHosts, type SiteHostsOptions } from "./site-hosts.ts";
 import { fenced } from "./write-fence.ts";
@@ -115,36 +117,27 @@ export class SiteMove {
       log.warn({}, "ended a switch between Consul and Heddle, because its server is lost");
   }
 
-  async #watchBeside(consul: ConsulApi): Promise<void> {
-    await this.#delays.observe(consul);
-    const index = await readKeysIndex(consul);
-    const stored = await readMove(this.#options.store);
-    const { stage, importedIndex = index, incomplete } = stored.record;
-    if (stored.isBusy || stage !== "beside" || incomplete || index <= importedIndex) return;
-    await writeMove(this.#options.store, stored, { incomplete: changedKeys });
-  }
-
   async #watchConsul(): Promise<void> {
     const { store, registry, known } = this.#options;
     const { stage, sessionIndex = 0 } = parseMove(known());
     if (stage === "finished") return this.#consulWatch.stop();
     await this.#withConsul(async (consul) => {
-      if (stage === "switched")
-        await this.#left.findStrangers(consul, (name) => registry.node(name)?.fabric !== undefined);
-      if (stage === "switched" || stage === "returning") await this.#left.renewSessions(consul, sessionIndex);
-      if (stage === "beside") await this.#watchBeside(consul);
+      if (stage === "beside") return this.#delays.observe(consul);
+      if (stage === "switching") return;
+      await this.#left.findStrangers(consul, (name) => registry.node(name)?.fabric !== undefined);
+      await this.#left.renewSessions(consul, sessionIndex);
       const stored = await readMove(store);
-      if (stored.isBusy) return;
-      const { record } = stored;
-      if (record.stage === "switched" && record.left) await this.#left.examine(consul, record.left);
-      else if (record.stage === "switched")
-        await writeMove(store, stored, { left: markOf(await readAllKeys(consul)) });
+      const { record, isBusy } = stored;
+      if (isBusy || record.stage !== "switched") return;
+      if (record.left) await this.#left.examine(consul, record.left);
+      else await writeMove(store, stored, { left: markOf(await readAllKeys(consul)) });
     });
   }
 }
 
 function withoutConsul(): FabricError {
-  return new FabricError("MOVE_REFUSED", "move from Consul: this server runs without --beside-consul", {
-    fix: "run the command on a server that was set up with that option",
-  });
+  return refusal(
+    "move from Consul: this server runs without --beside-consul",
+    "run the command on a server that was set up with that option",
+  );
 }

@@ -1,9 +1,10 @@
 /** Refuses the writes to Heddle's copy of keys, sessions, tokens, queries and external nodes while Consul is their authority. */
+
 import { unescape as percentDecode } from "node:querystring";
 import { type ApiHandler, type ApiResponse, pathOf } from "../../../api/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { refusedHeader } from "../messages.ts";
+import { refusal } from "../refusals.ts";
 import { type MoveRecord, parseMove, readMove, writeMove } from "./move-record.ts";
 
 /** Not anchored, because the router accepts several spellings of a path. */
@@ -27,12 +28,9 @@ export async function fenced(
     if (restorePaths.test(path) && !isRefused) await noteRestore(store);
     return response;
   }
-  const error = new FabricError(
-    "MOVE_REFUSED",
+  const error = refusal(
     "write to Heddle's copy: Consul is the authority for this data",
-    {
-      fix: "write to Consul, or first run `heddle consul switch`",
-    },
+    "write to Consul, or first run `heddle consul switch`",
   );
   const isOwn = path.startsWith("/v1/heddle/");
   const headers = { [refusedHeader]: "refused", "Content-Type": isOwn ? "application/json" : "text/plain" };

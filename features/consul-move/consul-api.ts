@@ -44,11 +44,11 @@ export async function write(api: ConsulApi, method: string, path: string, body?:
 export const tokenFix =
   "repeat the set-up of this host with another CONSUL_HTTP_TOKEN: a server needs global-management, a node only agent:read, node:write and service:write";
 
-/** @throws MOVE_REQUEST_REFUSED */
-export function assertWhole(api: ConsulApi, path: string, answer: Answer): Answer {
+/** @param expected a status that is no refusal, besides 200. @throws MOVE_REQUEST_REFUSED */
+export function assertWhole(api: ConsulApi, path: string, answer: Answer, expected = 200): Answer {
   const { status, headers, text } = answer;
   const isFiltered = headers["x-consul-results-filtered-by-acls"] === "true";
-  if (status === 200 && !isFiltered) return answer;
+  if ((status === 200 || status === expected) && !isFiltered) return answer;
   const reason = isFiltered ? "ACLs have removed entries from the answer" : text.trim().slice(0, 300);
   throw new FabricError(
     "MOVE_REQUEST_REFUSED",

@@ -81,6 +81,13 @@ export function noDifference(kind: string): Difference {
   return { kind, create: [], change: [], delete: [], same: 0 };
 }
 
+/** Counts an entry, and returns true if it must be written. */
+export function note(difference: Difference, id: string, exists: boolean, isEqual: boolean): boolean {
+  if (exists && isEqual) difference.same++;
+  else difference[exists ? "change" : "create"].push(id);
+  return !(exists && isEqual);
+}
+
 export const questionKind = "consul-move";
 export const plainKey = /^[\w-]+(?:[./][\w-]+)*$/;
 

@@ -19,20 +19,9 @@ import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, isAhead, isHeld, type Loss, loss, type Order, type Question } from "../messages.ts";
 import { askNextHost, compareSides, listenersOf } from "./compare-sides.ts";
 import { ConsulHeartbeats } from "./consul-heartbeats.ts";
-import {
-  type ConsulRegistrations,
-  readRegistrations,
-  unpublished,
-  withRevokedToken,
-} from "./consul-registrations.ts";
+import { readRegistrations, unpublished } from "./consul-registrations.ts";
 import type { Gate } from "./gate.ts";
-import {
-  carryOut,
-  failingOnlyHere,
-  type OwnRegistrations,
-  planImport,
-  type RegistrationsPlan,
-} from "./import-registrations.ts";
+import { failingOnlyHere, type OwnRegistrations, planImport } from "./import-registrations.ts";
 import { moveRow } from "./move-row.ts";
 import type { Redirect } from "./redirect.ts";
 import { filesDigest, planReturn } from "./return-registrations.ts";
@@ -252,7 +241,7 @@ export class HostMove {
     };
     // Recorded first, so that a kill leaves no copy that is never removed.
     save([...this.#progress.copied, ...plan.copied]);
-    const failures = await carryOut(plan);
+    const failures = await plan.carryOut();
     if (failures.length === 0) save(plan.copied);
     const last = [...plan.obstacles, ...failures];
     this.#obstacles = { last, lasting: last.filter((each) => this.#obstacles.last.includes(each)) };
@@ -265,24 +254,12 @@ export class HostMove {
     return filesDigest(this.#options.registrations) !== this.#progress.filesDigest;
   }
 
-  async #plan(
-    direction: "import" | "return",
-  ): Promise<{ plan: RegistrationsPlan; found: ConsulRegistrations }> {
+  async #plan(direction: "import" | "return") {
     const { consul, settings, registrations } = this.#options;
     const found = await readRegistrations(consul(), settings.dataDir);
     const { copied } = this.#progress;
-    const plan =
-      direction === "import"
-        ? planImport(found, registrations, copied)
-        : planReturn(
-            consul(),
-            settings.node,
-            found,
-            registrations,
-            copied,
-            await withRevokedToken(consul(), found),
-          );
-    return { plan, found };
+    if (direction === "import") return { found, plan: planImport(found, registrations, copied) };
+    return { found, plan: await planReturn(consul(), settings.node, found, registrations, copied) };
   }
 
   async #survey(): Promise<NonNullable<HostReport["survey"]>> {
@@ -309,7 +286,12 @@ export class HostMove {
       const some = <T>(items: readonly T[]) => items.slice(0, findingsMax);
       // No name may be cut off, because each needs consent.
       const named = [...Map.groupBy(losses, ({ name }) => name).values()].flatMap(some);
-      return { ...state, differences: plan.differences, obstacles: some(obstacles), losses: named };
+      return {
+        ...state,
+        differences: [plan.services, plan.checks],
+        obstacles: some(obstacles),
+        losses: named,
+      };
     } catch (error) {
       return { ...state, differences: [], obstacles: [messageOf(error)], losses: [] };
     }

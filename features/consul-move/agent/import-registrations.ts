@@ -4,7 +4,6 @@
  * Always holds: a service is copied only with all its checks, because it would look healthy without one. An entry is removed only
  * if Consul lacks it, and an earlier copy has created it or it is a check of one of Consul's services.
  */
-import { messageOf } from "../../../base/errors/index.ts";
 import type { Registrations } from "../../../daemon/agent/index.ts";
 import {
   type CheckDefinition,
@@ -13,47 +12,13 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { isSame } from "../consul-api.ts";
-import { addingTo, type Difference, type Findings, type Loss, loss, noDifference } from "../messages.ts";
+import { type Loss, loss, note } from "../messages.ts";
 import { orReason } from "../refusals.ts";
 import type { ConsulCheck, ConsulRegistrations } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
+import { RegistrationsPlan, splitSubject } from "./registrations-plan.ts";
 
 export type OwnRegistrations = Pick<Registrations, "state" | "backend" | "fileOf" | "assertAccepts">;
-
-export interface RegistrationsPlan extends Findings {
-  readonly differences: Difference[];
-  /** The entries that are on both sides after the steps, as `service ID` and `check ID`. */
-  readonly copied: string[];
-  readonly steps: { readonly subject: string; readonly run: () => Promise<unknown> }[];
-}
-
-export function emptyPlan() {
-  const services = noDifference("service");
-  const checks = noDifference("check");
-  const plan: RegistrationsPlan = {
-    differences: [services, checks],
-    obstacles: [],
-    losses: [],
-    copied: [],
-    steps: [],
-  };
-  return { plan, services, checks, lose: addingTo(plan.losses) };
-}
-
-/** Counts an entry, and returns true if it must be written. */
-export function note(difference: Difference, id: string, exists: boolean, isEqual: boolean): boolean {
-  if (exists && isEqual) difference.same++;
-  else difference[exists ? "change" : "create"].push(id);
-  return !(exists && isEqual);
-}
-
-/** Goes on after a failed step, and returns the failures. */
-export async function carryOut({ steps }: RegistrationsPlan): Promise<string[]> {
-  const failures: string[] = [];
-  for (const { subject, run } of steps)
-    await run().catch((error) => failures.push(`${subject}: ${messageOf(error)}`));
-  return failures;
-}
 
 const filesFix = "set services-dir to the folder of Consul's definition files, and see `heddle status` there";
 
@@ -64,8 +29,8 @@ export function planImport(
   earlier: readonly string[],
 ): RegistrationsPlan {
   const { state, backend, fileOf } = own;
-  const { plan, services, checks, lose } = emptyPlan();
-  const step = (subject: string, run: () => Promise<unknown>) => plan.steps.push({ subject, run });
+  const plan = new RegistrationsPlan();
+  const { services, checks, lose } = plan;
   const checksOf = Map.groupBy(consul.checks, ([, { serviceId }]) => serviceId);
 
   /** Returns the definitions to register, or undefined if a check cannot be copied. */
@@ -83,7 +48,8 @@ export function planImport(
     });
   };
   const registerChecks = (definitions: readonly CheckDefinition[] = [], serviceId = "") => {
-    for (const check of definitions) step(`check ${check.id}`, () => backend.registerCheck(check, serviceId));
+    for (const check of definitions)
+      plan.step(`check ${check.id}`, () => backend.registerCheck(check, serviceId));
   };
 
   // Removals first, because a check may have moved to another service.
@@ -95,7 +61,9 @@ export function planImport(
     if (isThere || consul.stored.has(subject)) plan.copied.push(subject);
     else {
       (kind === "check" ? checks : services).delete.push(id);
-      step(subject, () => (kind === "check" ? backend.deregisterCheck(id) : backend.deregisterService(id)));
+      plan.step(subject, () =>
+        kind === "check" ? backend.deregisterCheck(id) : backend.deregisterService(id),
+      );
     }
   }
   // Such as a maintenance that was set in Heddle, which would take effect only at the switch.
@@ -106,12 +74,11 @@ export function planImport(
       (record.serviceId === "" && isMaintenanceCheck(record));
     if (!isShared || consul.checks.has(record.id) || earlier.includes(subject) || fileOf(subject)) continue;
     checks.delete.push(record.id);
-    step(subject, () => backend.deregisterCheck(record.id));
+    plan.step(subject, () => backend.deregisterCheck(record.id));
   }
-  const hidden = consul.stored.keys().find((subject) => {
-    const [kind, id] = splitSubject(subject);
-    return kind === "service" && !consul.services.has(id);
-  });
+  const hidden = consul.stored
+    .keys()
+    .find((subject) => subject.startsWith("service ") && !consul.services.has(splitSubject(subject)[1]));
   if (hidden)
     plan.obstacles.push(`Consul's API hides ${hidden}; give this host a token that reads all services`);
 
@@ -148,7 +115,7 @@ export function planImport(
       if (!note(services, id, current !== undefined, isEqual || isFromFile))
         registerChecks(changedChecks, id);
       else
-        step(`service ${id}`, () =>
+        plan.step(`service ${id}`, () =>
           backend.registerService({ ...definition, checks: changedChecks }, { replaceChecks: false }),
         );
     }
@@ -165,7 +132,7 @@ export function planImport(
       `service ${id} is not in Consul, and would appear; remove ${fileOf(`service ${id}`) ? "its definition file" : source}`,
     );
   }
-  for (const [id, check] of consul.checks) step(`check ${id}`, () => copyStatus(id, check, own));
+  for (const [id, check] of consul.checks) plan.step(`check ${id}`, () => copyStatus(id, check, own));
   return plan;
 }
 
@@ -196,8 +163,4 @@ export function failingOnlyHere(consul: ConsulRegistrations, { state }: OwnRegis
       `check ${id} is critical only in Heddle: ${output.slice(0, 200) || "it has not run yet; wait for its interval"}`,
     );
   });
-}
-
-export function splitSubject(subject: string): readonly [kind: "service" | "check", id: string] {
-  return [subject.startsWith("check ") ? "check" : "service", subject.slice(subject.indexOf(" ") + 1)];
 }

@@ -1,5 +1,4 @@
 /** Connects the objects of a move to the agent. Loaded only with `--beside-consul`. */
-
 import { statSync } from "node:fs";
 import type { ApiHandler } from "../../../api/index.ts";
 import { waitInBackground } from "../../../base/clock/index.ts";

@@ -32,12 +32,12 @@ export function passToConsul(consul: () => LocalConsul): ApiHandler {
     ) as Record<string, string>;
     // A write goes on without its client, so that a switch can wait for its end.
     const isRead = method === "GET" || method === "HEAD";
-    const signal = isRead ? request.signal : AbortSignal.timeout(consulMoveLimits.consulTimeoutMs);
+    const end = isRead ? { signal: request.signal } : { timeoutMs: consulMoveLimits.consulTimeoutMs };
     const content = upload ?? (body.length > 0 ? body : undefined);
     try {
       const api = consul();
       const path = await withGuard(api, request);
-      const response = await api.pass({ method, path, headers, body: content, signal, client });
+      const response = await api.pass({ method, path, headers, body: content, client, ...end });
       const { statusCode: status = 500, rawHeaders } = response;
       const kept: Record<string, string> = { Via: via };
       for (let at = 0; at < rawHeaders.length; at += 2) {

@@ -10,35 +10,29 @@ import {
   registrarMeta,
 } from "../../../registry/index.ts";
 import { type ConsulApi, isSame, type Json, write } from "../consul-api.ts";
-import type { ConsulRegistrations } from "./consul-registrations.ts";
+import { note } from "../messages.ts";
+import { type ConsulRegistrations, withRevokedToken } from "./consul-registrations.ts";
 import { checkJson, serviceJson } from "./definition-json.ts";
-import {
-  emptyPlan,
-  note,
-  type OwnRegistrations,
-  type RegistrationsPlan,
-  splitSubject,
-} from "./import-registrations.ts";
+import type { OwnRegistrations } from "./import-registrations.ts";
+import { RegistrationsPlan, splitSubject } from "./registrations-plan.ts";
 
-/**
- * @param earlier the entries that were on both sides, so that Heddle's lack of one means that it was deregistered
- * @param revoked the entries that need another token
- */
-export function planReturn(
+/** @param earlier the entries that were on both sides, so that Heddle's lack of one means that it was deregistered */
+export async function planReturn(
   api: ConsulApi,
   node: string,
   consul: ConsulRegistrations,
   { state }: OwnRegistrations,
   earlier: readonly string[],
-  revoked: ReadonlySet<string>,
-): RegistrationsPlan {
-  const { plan, services, checks, lose } = emptyPlan();
+): Promise<RegistrationsPlan> {
+  const plan = new RegistrationsPlan();
+  const { services, checks, lose } = plan;
+  const revoked = await withRevokedToken(api, consul);
   /** Consul keeps the token of a registration for its own later writes, so an entry keeps its token while that is valid. */
   const step = (subject: string, path: string, body?: Json) => {
     const put = (token?: string) => write(api, "PUT", `/v1/agent/${path}`, body, token);
     const orOwnToken = (error: unknown) =>
       isFabricError(error) && error.details["status"] === 403 ? put() : Promise.reject(error);
-    plan.steps.push({ subject, run: () => put(consul.stored.get(subject) || undefined).catch(orOwnToken) });
+    plan.step(subject, () => put(consul.stored.get(subject) || undefined).catch(orOwnToken));
   };
   // Registrator's services are not copies, and the proxies of the mesh never moved.
   const ofApi = consul.stored
@@ -74,7 +68,7 @@ export function planReturn(
     step(subject, `${kind}/deregister/${encodeURIComponent(id)}`);
     // The agent would remove the entry from the catalog with the token of its registration, which a job loses at its end.
     const entry = { Node: node, [kind === "check" ? "CheckID" : "ServiceID"]: id };
-    plan.steps.push({ subject, run: () => write(api, "PUT", "/v1/catalog/deregister", entry) });
+    plan.step(subject, () => write(api, "PUT", "/v1/catalog/deregister", entry));
   }
   registerChecks(changedChecks(""));
   for (const service of state.services().filter((each) => !isInternal(each))) {

@@ -109,7 +109,7 @@ export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
       verifiesClients: tls.VerifyIncoming || config.VerifyIncomingHTTPS,
       clientCa: tls.CAFile,
     },
-    refusals: refusalsOf(config).flatMap(([applies, sentence]) => (applies ? sentence : [])),
+    refusals: refusalsOf(config),
   };
 }
 
@@ -121,32 +121,21 @@ function addressesOf(urls: readonly string[]): string[] {
   return [...new Set(urls.flatMap((url) => /^(?:tcp|udp):\/\/(.*)$/.exec(url)?.[1] ?? []))];
 }
 
-function refusalsOf(config: Config): readonly (readonly [applies: unknown, sentence: string])[] {
+function refusalsOf(config: Config): string[] {
   const restricts = (name: string) => `${name} restricts access, and Heddle has no such setting`;
+  const hasListPolicy = config.ACLsEnabled && config.ACLEnableKeyListPolicy;
   return [
-    [
-      config.ACLsEnabled && config.ACLEnableKeyListPolicy,
+    hasListPolicy &&
       `${restricts("acl.enable_key_list_policy")}; turn it off in Consul, if readers may list their keys`,
-    ],
-    [
-      config.AllowWriteHTTPFrom.length > 0,
+    config.AllowWriteHTTPFrom.length > 0 &&
       `${restricts("http_config.allow_write_http_from")}; replace it by ACLs in Consul`,
-    ],
-    [
-      config.HTTPBlockEndpoints.length > 0,
+    config.HTTPBlockEndpoints.length > 0 &&
       `${restricts("http_config.block_endpoints")}; replace it by ACLs in Consul`,
-    ],
-    [
-      [...config.HTTPAddrs, ...config.HTTPSAddrs].some((url) => url.startsWith("unix:")),
+    [...config.HTTPAddrs, ...config.HTTPSAddrs].some((url) => url.startsWith("unix:")) &&
       "addresses.http has a Unix socket, whose clients cannot be redirected; move them to TCP, and remove the socket",
-    ],
-    [
-      config.DataDir === "",
+    config.DataDir === "" &&
       "data_dir is not set, as with -dev, so the definitions of checks cannot be read; give Consul a data directory",
-    ],
-    [
-      config.VersionMetadata.includes("ent"),
+    config.VersionMetadata.includes("ent") &&
       "Consul Enterprise has namespaces and partitions, which Heddle lacks; move to Consul's community edition first",
-    ],
-  ];
+  ].filter((sentence) => sentence !== false);
 }

@@ -3,7 +3,6 @@
  * unit stays active for good: a drop-in makes it a stand-in that runs nothing and starts after Heddle, and then only Consul's
  * process is killed. See systemd.service(5) for `RemainAfterExit`, and for the prefix `-`, which makes any exit a success.
  */
-
 import { execFile } from "node:child_process";
 import {
   accessSync,

@@ -1,5 +1,4 @@
 /** Reads the Consul agent of this host for `--beside-consul`, and saves what a later start needs without it. */
-
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -15,8 +14,8 @@ import { readAgentToken } from "./agent-token.ts";
 import { type ConsulSettings, readSettings } from "./consul-settings.ts";
 import { readDefaultToken } from "./default-token.ts";
 import type { HostFacts } from "./follow-settings.ts";
-import { type ConsulAccess, LocalConsul } from "./local-consul.ts";
-import { MoveFiles } from "./move-files.ts";
+import { LocalConsul } from "./local-consul.ts";
+import { type ConsulAccess, MoveFiles } from "./move-files.ts";
 import { isRedirected, orUndefined } from "./places.ts";
 import { settingLosses } from "./setting-losses.ts";
 

@@ -3,13 +3,14 @@
  * pass. The address is on this machine, so the certificate of HTTPS is not verified.
  */
 import { createHash } from "node:crypto";
-import type { Agent, IncomingMessage, OutgoingHttpHeaders } from "node:http";
+import type { Agent, IncomingMessage } from "node:http";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
 import { connectionPool, type HttpRequest, sendRequest } from "../../../base/http/index.ts";
 import { parseJson, readAtMost } from "../../../base/text/index.ts";
 import type { Answer, ConsulApi } from "../consul-api.ts";
 import { consulMoveLimits } from "../limits.ts";
+import type { ConsulAccess } from "./move-files.ts";
 
 const ownPrefix = "127.85.";
 export const ownSources = `${ownPrefix}0.0/16`;
@@ -18,21 +19,8 @@ export function isOwnSource(ip: string): boolean {
   return ip.replace(/^::ffff:/, "").startsWith(ownPrefix);
 }
 
-export interface ConsulAccess {
-  /** `http://IP:PORT` or `https://IP:PORT`, with an IPv4 address of this host. */
-  readonly url: string;
-  readonly token: string;
-  /** Paths, for a Consul that verifies its clients. */
-  readonly clientCert?: string | undefined;
-  readonly clientKey?: string | undefined;
-}
-
-export interface PassedRequest {
-  readonly method: string;
-  readonly path: string;
-  readonly headers: OutgoingHttpHeaders;
-  readonly body: string | Uint8Array | AsyncIterable<Uint8Array> | undefined;
-  readonly signal?: AbortSignal | undefined;
+export interface PassedRequest
+  extends Pick<HttpRequest, "method" | "path" | "headers" | "body" | "signal" | "timeoutMs"> {
   /** The address of the client. Consul limits the connections per source, so each client gets its own. */
   readonly client?: string | undefined;
 }
@@ -57,15 +45,9 @@ export class LocalConsul implements ConsulApi {
     this.#agent = connectionPool(isTls, { maxFreeSockets: 16, ...this.#certificate });
   }
 
-  async request(
-    method: string,
-    path: string,
-    body?: string | Uint8Array,
-    token = this.#access.token,
-  ): Promise<Answer> {
-    const signal = AbortSignal.timeout(this.#timeoutMs);
+  async request(method: string, path: string, body?: string | Uint8Array, token = this.#access.token) {
     const headers = token ? { "X-Consul-Token": token } : {};
-    return this.#answerOf(await this.pass({ method, path, headers, body, signal }));
+    return this.#answerOf(await this.pass({ method, path, headers, body, timeoutMs: this.#timeoutMs }));
   }
 
   /** Sends a GET to any listener, from an ordinary address. @throws Node's errors, MOVE_CONSUL_UNREACHABLE */
@@ -79,24 +61,15 @@ export class LocalConsul implements ConsulApi {
   pass({ client = "", ...request }: PassedRequest): Promise<IncomingMessage> {
     const [high = 0, low = 0] = createHash("sha256").update(client).digest();
     const route = { url: this.#access.url, localAddress: `${ownPrefix}${high}.${low}`, agent: this.#agent };
-    return sendRequest({ ...request, ...route, rejectUnauthorized: false }).catch((cause) =>
-      this.#fail(cause),
-    );
+    return sendRequest({ ...request, ...route, rejectUnauthorized: false }).catch(this.#fail);
   }
 
   /** @throws MOVE_CONSUL_UNREACHABLE */
   async bodyOf(response: IncomingMessage): Promise<Buffer> {
-    const body = await readAtMost(response, consulMoveLimits.answerBytesMax).catch((cause) =>
-      this.#fail(cause),
-    );
+    const body = await readAtMost(response, consulMoveLimits.answerBytesMax).catch(this.#fail);
     if (body) return body;
-    throw new FabricError(
-      "MOVE_REQUEST_REFUSED",
-      "read an answer of Consul: it exceeds the limit answerBytesMax",
-      {
-        fix: "delete unused keys",
-      },
-    );
+    const summary = "read an answer of Consul: it exceeds the limit answerBytesMax";
+    throw new FabricError("MOVE_REQUEST_REFUSED", summary, { fix: "delete unused keys" });
   }
 
   /** Only a refused connection shows that Consul has stopped. */
@@ -121,13 +94,15 @@ export class LocalConsul implements ConsulApi {
     return { status: response.statusCode ?? 0, headers: response.headers, text };
   }
 
-  #fail(cause: unknown): never {
-    const errno = (cause as NodeJS.ErrnoException).code;
-    const why = errno === "ABORT_ERR" ? "it does not answer in time" : messageOf(cause);
-    throw new FabricError("MOVE_CONSUL_UNREACHABLE", `reach Consul at ${this.#access.url}: ${why}`, {
-      fix: "start Consul on this host",
-      details: { errno },
-      cause,
-    });
-  }
+  readonly #fail = (cause: NodeJS.ErrnoException): never => {
+    throw new FabricError(
+      "MOVE_CONSUL_UNREACHABLE",
+      `reach Consul at ${this.#access.url}: ${messageOf(cause)}`,
+      {
+        fix: "start Consul on this host",
+        details: { errno: cause.code },
+        cause,
+      },
+    );
+  };
 }

@@ -6,18 +6,20 @@ import { makeDirectory, readText, writeWhole } from "../../../base/files/index.t
 import { parseJson } from "../../../base/text/index.ts";
 import { stageShape } from "../messages.ts";
 import { type ConsulSettings, settingsShape } from "./consul-settings.ts";
-import type { ConsulAccess } from "./local-consul.ts";
 import { movePaths } from "./places.ts";
 
 /** By the keys of the configuration file. */
 export type FollowedSettings = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 const accessShape = z.object({
+  /** `http://IP:PORT` or `https://IP:PORT`, with an IPv4 address of this host. */
   url: z.url(),
   token: z.string(),
+  /** Paths, for a Consul that verifies its clients. */
   clientCert: z.string().optional(),
   clientKey: z.string().optional(),
 });
+export type ConsulAccess = z.infer<typeof accessShape>;
 
 const progressShape = z.object({
   stage: stageShape,
@@ -58,11 +60,8 @@ export class MoveFiles {
   /** The text is on the disk when this returns. */
   write(file: Exclude<keyof MoveFiles["paths"], "folder">, content: string | object): void {
     makeDirectory(this.paths.folder, 0o700);
-    writeWhole(
-      this.paths[file],
-      `${typeof content === "string" ? content : JSON.stringify(content)}\n`,
-      0o600,
-    );
+    const text = typeof content === "string" ? content : JSON.stringify(content);
+    writeWhole(this.paths[file], `${text}\n`, 0o600);
   }
 }
 

@@ -1,5 +1,4 @@
 /** Lets one server at a time carry out a command of the move. A server that loses the lock can no longer write to the store. */
-
 import { type Clock, every } from "../../../base/clock/index.ts";
 import { detach } from "../../../base/defects/index.ts";
 import { fencedStore, type Store } from "../../../store/index.ts";

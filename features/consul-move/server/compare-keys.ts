@@ -1,6 +1,6 @@
 /** Compares the keys of two sides. Pure. */
 import type { KvRecord } from "../../../registry/index.ts";
-import { type Difference, noDifference } from "../messages.ts";
+import { type Difference, noDifference, note } from "../messages.ts";
 
 export interface KeyChanges<Current> {
   readonly difference: Difference;
@@ -25,11 +25,7 @@ export function compareKeys<Current extends KvRecord>(
       current.session === record.session &&
       Buffer.compare(current.value, record.value) === 0 &&
       isEqual(record, current);
-    if (isSame) difference.same++;
-    else {
-      difference[current ? "change" : "create"].push(record.key);
-      puts.push([record, current]);
-    }
+    if (note(difference, record.key, current !== undefined, isSame)) puts.push([record, current]);
   }
   return { difference: { ...difference, delete: [...left.keys()] }, puts, deletes: [...left.values()] };
 }

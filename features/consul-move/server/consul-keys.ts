@@ -30,9 +30,7 @@ interface KeyJson {
 export async function readAllKeys(consul: ConsulApi): Promise<ConsulKeys> {
   const { index, text } = await readIndexed(consul, "/v1/kv/?recurse&consistent");
   // The flags of locks exceed 2^53. A quote inside a string has a backslash, so only the field matches.
-  const listed: readonly KeyJson[] = JSON.parse(
-    text.replaceAll(/"Flags": ?(\d{16,})/g, '"Flags":"$1"') || "[]",
-  );
+  const listed: readonly KeyJson[] = JSON.parse(text.replaceAll(/"Flags": ?(\d{16,})/g, '"Flags":"$1"'));
   const keys = listed.map(({ Key, Value, Flags, LockIndex, Session, ModifyIndex }) => ({
     key: Key,
     value: Buffer.from(Value ?? "", "base64"),
@@ -58,11 +56,9 @@ export async function readKeysIndex(consul: ConsulApi): Promise<number> {
 async function readIndexed(consul: ConsulApi, path: string) {
   const answer = await consul.request("GET", path);
   const index = Number(answer.headers["x-consul-index"]);
-  const isEmpty = answer.status === 404 && index > 0;
-  return {
-    index,
-    text: assertWhole(consul, path, isEmpty ? { ...answer, status: 200, text: "" } : answer).text,
-  };
+  // Only the answer for a missing key has both that status and an index.
+  const { status, text } = assertWhole(consul, path, answer, index > 0 ? 404 : 200);
+  return { index, text: status === 404 ? "[]" : text };
 }
 
 export function markOf({ index, keys }: ConsulKeys): KeysMark {
@@ -96,11 +92,7 @@ export async function delayedKeys(consul: ConsulApi, free: readonly string[]): P
     const keys = probed.slice(start, start + txnOperationsMax);
     const attempts = keys.map((Key) => ({ KV: { Verb: "lock", Key, Session: noSession } }));
     const answer = await consul.request("PUT", "/v1/txn", JSON.stringify(attempts));
-    const { text } = assertWhole(
-      consul,
-      "/v1/txn",
-      answer.status === 409 ? { ...answer, status: 200 } : answer,
-    );
+    const { text } = assertWhole(consul, "/v1/txn", answer, 409);
     const errors: readonly { OpIndex: number; What: string }[] = JSON.parse(text).Errors ?? [];
     delayed.push(
       ...errors.flatMap(({ OpIndex, What }) => (What.endsWith("lock delay") && keys[OpIndex]) || []),

@@ -108,11 +108,9 @@ function aclRoutes(path: string, field: string): Pick<EntryKind, "isAcl" | "put"
     isAcl: true,
     put: (api, { content }, current) =>
       write(api, "PUT", current ? pathOf(current) : `/v1/acl/${path}`, content),
-    async remove(api, current) {
-      // Since 1.15, Consul has this status for an entry that has ended meanwhile, as by a logout.
-      const answer = await api.request("DELETE", pathOf(current));
-      if (answer.status !== 404) assertWhole(api, pathOf(current), answer);
-    },
+    // Since 1.15, Consul has that status for an entry that has ended meanwhile, as by a logout.
+    remove: async (api, current) =>
+      assertWhole(api, pathOf(current), await api.request("DELETE", pathOf(current)), 404),
   };
 }
 

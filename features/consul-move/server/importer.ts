@@ -4,8 +4,8 @@
  * Always holds: nothing is written before a rehearsal has found no obstacle, and nothing is deleted after an answer that is
  * filtered, older than the last import, or empty. Only the final copy of a switch has sessions, so Heddle has no lock before it.
  */
-
 import * as z from "zod";
+import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import {
   anonymousTokenId,
@@ -37,6 +37,7 @@ import type { HiddenDelays } from "./hidden-delays.ts";
 import { doubtsAbout } from "./import-doubts.ts";
 import type { LeftConsul } from "./left-consul.ts";
 import type { MoveRecord } from "./move-record.ts";
+import type { SiteHosts } from "./site-hosts.ts";
 
 export interface Sides {
   readonly consul: ConsulApi;
@@ -47,6 +48,8 @@ export interface Sides {
   readonly valueBytesMax: number | undefined;
   readonly delays: HiddenDelays;
   readonly left: LeftConsul;
+  readonly hosts: SiteHosts;
+  readonly clock: Clock;
 }
 
 export interface Imported {
@@ -173,10 +176,7 @@ export class Importer {
   /** Leaves the keys as they are, without holders. */
   async endSessions(): Promise<void> {
     const { registry } = this.#sides;
-    const released = registry
-      .kvList("")
-      .filter(({ session }) => session)
-      .map(({ session: _, ...entry }) => entry);
+    const released = registry.kvList("").flatMap(({ session, ...entry }) => (session ? entry : []));
     await this.#writer.writeKeys(released, []);
     await this.#writer.deleteSessions(registry.sessions().map(({ id }) => id));
   }

@@ -5,8 +5,7 @@
  * and records the new authority. Any failure before that last write ends the hold on the previous side.
  * No command ends with a host redirected while Consul is the authority.
  */
-
-import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, faultOf, isFabricError } from "../../../base/errors/index.ts";
 import { formatDuration, shellWord, someOf } from "../../../base/text/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
@@ -18,7 +17,7 @@ import { type ConsulKeys, markOf, readAllKeys, readKeysIndex } from "./consul-ke
 import { type Copy, emptyCopy } from "./copy-entries.ts";
 import { Importer, type Sides } from "./importer.ts";
 import { endOf, isUnderWay, type MoveRecord, readMove, type StoredMove, writeMove } from "./move-record.ts";
-import { outcomeOf } from "./outcome.ts";
+import { summaryOf } from "./outcome.ts";
 import { Returner } from "./returner.ts";
 import {
   bypasses,
@@ -29,7 +28,7 @@ import {
   tooLong,
   uncoveredMembers,
 } from "./site-findings.ts";
-import type { SiteHosts, Survey } from "./site-hosts.ts";
+import type { Survey } from "./site-hosts.ts";
 
 const { holdMaxMs, holdGraceMs, orderWaitMs, switchAttemptsMax } = consulMoveLimits;
 /** Time that a hold needs besides the copy: for the agents, and for two writes. */
@@ -42,25 +41,24 @@ const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 
 export interface Choices {
-  readonly isDryRun: boolean;
+  readonly dryRun: boolean;
   /** The names of losses. */
-  readonly accepted: readonly string[];
+  readonly accept: readonly string[];
 }
 
 export class MoveCommand {
   readonly #sides: Sides;
-  readonly #hosts: SiteHosts;
-  readonly #clock: Clock;
   readonly #survey: Survey;
   #stored: StoredMove;
 
   /** First repairs a record that a killed server or a restore has left. */
-  static async begin(sides: Sides, hosts: SiteHosts, clock: Clock): Promise<MoveCommand> {
+  static async begin(sides: Sides): Promise<MoveCommand> {
+    const { store, hosts } = sides;
     // Only the nodes know the stage then, and they are not back yet.
-    if (await isGathering(sides.store))
+    if (await isGathering(store))
       throw refused("move from Consul", ["the fabric is being recovered; first run `heddle recover finish`"]);
-    let stored = await readMove(sides.store);
-    const change = async (to: Partial<MoveRecord>) => (await writeMove(sides.store, stored, to)) ?? stored;
+    let stored = await readMove(store);
+    const change = async (to: Partial<MoveRecord>) => (await writeMove(store, stored, to)) ?? stored;
     if (isUnderWay(stored.record)) stored = await change(endOf(stored.record));
     let survey = await hosts.survey();
     const ahead = [...survey.reports.values()].filter((report) => isAhead(report, stored.record));
@@ -76,40 +74,39 @@ export class MoveCommand {
       });
       survey = await hosts.survey();
     }
-    return new MoveCommand(sides, hosts, clock, survey, stored);
+    return new MoveCommand(sides, survey, stored);
   }
 
-  private constructor(sides: Sides, hosts: SiteHosts, clock: Clock, survey: Survey, stored: StoredMove) {
+  private constructor(sides: Sides, survey: Survey, stored: StoredMove) {
     this.#sides = sides;
-    this.#hosts = hosts;
-    this.#clock = clock;
     this.#survey = survey;
     this.#stored = stored;
   }
 
-  async import({ isDryRun, accepted }: Choices): Promise<Outcome> {
+  async import({ dryRun, accept }: Choices): Promise<Outcome> {
     this.#assertStage("import from Consul", "beside");
     const importer = new Importer(this.#sides);
     const { copy, doubts } = await importer.check(this.#record);
     const ofSite = await this.#findings();
-    if (isDryRun) return this.#outcome(copy, ofSite);
+    if (dryRun) return this.#outcome(copy, ofSite);
     const obstacles = [...tenantObstacles(this.#sides.registry), ...copy.obstacles];
-    assertAccepted("import from Consul", [{ obstacles, losses: [...doubts] }], accepted);
+    assertAccepted("import from Consul", [{ obstacles, losses: [...doubts] }], accept);
     const imported = await this.#import(importer);
     await this.#confirm(orderWaitMs).catch(() => undefined);
     return this.#outcome(imported.copy, ofSite);
   }
 
-  async switchToHeddle({ isDryRun, accepted }: Choices): Promise<Outcome> {
+  async switchToHeddle({ dryRun, accept }: Choices): Promise<Outcome> {
     if (this.#record.stage !== "beside") return this.#outcome(emptyCopy());
+    const { consul, delays, hosts, clock } = this.#sides;
     const importer = new Importer(this.#sides);
     const { copy, keys, sessions } = await importer.check(this.#record);
-    const startMs = this.#clock.monotonicMs();
+    const startMs = clock.monotonicMs();
     await importer.rehearse();
-    const estimateMs = holdOverheadMs + this.#clock.monotonicMs() - startMs;
+    const estimateMs = holdOverheadMs + clock.monotonicMs() - startMs;
     const holdMs = holdMsFor(sessions.values());
     const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
-    if (isDryRun) {
+    if (dryRun) {
       const isImported = this.#record.importedIndex !== undefined;
       const compared = isImported ? await this.#compare(keys) : joined();
       if (!isImported || compared.obstacles.length + compared.losses.length > 0)
@@ -118,10 +115,9 @@ export class MoveCommand {
         );
       return this.#outcome(copy, joined(ofSite, compared), estimateMs);
     }
-    assertAccepted("switch to Heddle", [copy, ofSite], accepted);
+    assertAccepted("switch to Heddle", [copy, ofSite], accept);
     if (this.#record.importedIndex === undefined)
       throw refused("switch to Heddle", ["nothing is imported; first run `heddle consul import`"]);
-    const { consul, delays } = this.#sides;
     // The importer knows the keys of the sessions that end from now on.
     await delays.waitOut(consul);
     return this.#switch("switching", holdMs, ofSite, {
@@ -130,21 +126,18 @@ export class MoveCommand {
         await this.#confirm(orderWaitMs);
         // A repeated attempt finds the hosts redirected.
         if (this.#record.redirected.length > 0) return;
-        assertAccepted("compare both sides", [await this.#compare(keys)], accepted);
+        assertAccepted("compare both sides", [await this.#compare(keys)], accept);
         await this.#write({ redirected: this.#nodes });
         await this.#confirm(orderWaitMs);
-        const missed = await bypasses(this.#hosts, this.#survey);
+        const missed = await bypasses(hosts, this.#survey);
         if (missed.length > 0) throw refused("redirect all clients", missed);
       },
       finish: async () => {
         const { copy, keys, sessions } = await importer.copy(true);
         if ((await readKeysIndex(consul)) !== keys.index) {
-          const written = (await readAllKeys(consul)).keys.filter(
-            ({ modifyIndex }) => modifyIndex > keys.index,
-          );
-          throw changedMeanwhile(
-            `Consul's ${written.length > 0 ? `key ${someOf(written.map(({ key }) => key))}` : "keys"}`,
-          );
+          const now = (await readAllKeys(consul)).keys;
+          const written = now.flatMap(({ key, modifyIndex }) => (modifyIndex > keys.index ? key : []));
+          throw changedMeanwhile(`Consul's ${written.length > 0 ? `key ${someOf(written)}` : "keys"}`);
         }
         const sessionIndex = sessions
           .values()
@@ -158,24 +151,24 @@ export class MoveCommand {
     });
   }
 
-  async switchBack({ isDryRun, accepted }: Choices): Promise<Outcome> {
+  async switchBack({ dryRun, accept }: Choices): Promise<Outcome> {
     if (this.#record.stage === "beside") return this.#outcome(emptyCopy());
     this.#assertStage("switch back to Consul", "switched");
     if (this.#record.importedIndex === undefined) throw refused("switch back to Consul", [lostCopy]);
-    const { registry } = this.#sides;
+    const { registry, clock } = this.#sides;
     const returner = new Returner(this.#sides);
-    const startMs = this.#clock.monotonicMs();
+    const startMs = clock.monotonicMs();
     const copy = await returner.copy(this.#record, "dry run");
-    const estimateMs = holdOverheadMs + this.#clock.monotonicMs() - startMs;
+    const estimateMs = holdOverheadMs + clock.monotonicMs() - startMs;
     const holdMs = holdMsFor(registry.sessions().map(({ ttl }) => ({ ttlMs: parseGoDuration(ttl) ?? 0 })));
     const ofSite = await this.#findings(tooLong(estimateMs, holdMs));
-    if (isDryRun) return this.#outcome(copy, ofSite, estimateMs);
-    assertAccepted("switch back to Consul", [copy, ofSite], accepted);
+    if (dryRun) return this.#outcome(copy, ofSite, estimateMs);
+    assertAccepted("switch back to Consul", [copy, ofSite], accept);
     const keysIndex = () => registry.indexOf({ kind: "kvPrefix", prefix: "" });
     const outcome = await this.#switch("returning", holdMs, ofSite, {
       prepare: async () => {
         await this.#write({ left: undefined });
-        assertAccepted("copy the data", [await returner.copy(this.#record, "bulk")], accepted);
+        assertAccepted("copy the data", [await returner.copy(this.#record, "bulk")], accept);
       },
       finish: async () => {
         await registry.barrier();
@@ -191,21 +184,20 @@ export class MoveCommand {
     });
     // A client of a node without Consul must not go on seeing itself as a holder. The next import repeats this.
     await new Importer(this.#sides).endSessions().catch(() => undefined);
-    if (returner.hasGuards) await this.#clock.sleep(consulMoveLimits.releaseWaitMs);
+    if (returner.hasGuards) await clock.sleep(consulMoveLimits.releaseWaitMs);
     return outcome;
   }
 
-  async finish({ isDryRun, accepted }: Choices): Promise<Outcome> {
+  async finish({ dryRun, accept }: Choices): Promise<Outcome> {
     const { stage } = this.#record;
     if (stage === "beside")
       throw refused("finish the move", ["Consul is still the authority; first run `heddle consul switch`"]);
     const { changes, obstacles: ofHosts } = planFinish(this.#survey);
     const behind = stage === "finished" ? joined() : await this.#leftBehind();
     const { obstacles, losses } = joined(behind, { obstacles: ofHosts, losses: [] });
-    if (!isDryRun || obstacles.length > 0)
-      assertAccepted("finish the move", [{ obstacles, losses }], accepted);
+    if (!dryRun || obstacles.length > 0) assertAccepted("finish the move", [{ obstacles, losses }], accept);
     const outcome = () => this.#outcome({ ...emptyCopy(), losses, notes: changes });
-    if (isDryRun) return outcome();
+    if (dryRun) return outcome();
     // Hosts that join later lack Consul's default token. If every host resolves all names, they may do so too.
     const { acl, store } = this.#sides;
     const resolves = [...this.#survey.reports.values()].map(({ survey }) => survey?.resolvesAll);
@@ -257,7 +249,7 @@ export class MoveCommand {
         lockIndex === 0 && modifyIndex <= importedIndex && plainKey.test(key),
     );
     const key = old && { name: old.key, index: old.modifyIndex };
-    return compareSite(this.#hosts, this.#survey, key);
+    return compareSite(this.#sides.hosts, this.#survey, key);
   }
 
   /** Finds the clients and the data that would end with Consul. The operator may have stopped some of its agents, or all. */
@@ -283,7 +275,7 @@ export class MoveCommand {
     ofSite: Findings,
     steps: { prepare(): Promise<void>; finish(): Promise<{ copy: Copy; change: Partial<MoveRecord> }> },
   ): Promise<Outcome> {
-    const clock = this.#clock;
+    const { clock, hosts } = this.#sides;
     const [action, side] =
       stage === "switching" ? ["switch to Heddle", "Consul"] : ["switch back to Consul", "Heddle"];
     for (let attempt = 1; ; attempt++) {
@@ -293,7 +285,7 @@ export class MoveCommand {
         await this.#write({ stage, holdMs });
         const held = this.#stored;
         const decide = async () => {
-          await this.#hosts.confirm(this.#nodes, held.record.round, holdMs - holdOverheadMs);
+          await hosts.confirm(this.#nodes, held.record.round, holdMs - holdOverheadMs);
           return steps.finish();
         };
         const deciding = decide();
@@ -351,7 +343,7 @@ export class MoveCommand {
   }
 
   #confirm(waitMs: number): Promise<void> {
-    return this.#hosts.confirm(this.#nodes, this.#record.round, waitMs);
+    return this.#sides.hosts.confirm(this.#nodes, this.#record.round, waitMs);
   }
 
   async #findings(further: readonly string[] = []): Promise<Findings> {
@@ -371,13 +363,12 @@ export class MoveCommand {
   #outcome(copy: Copy, ofSite: Findings = emptyCopy(), heldMs?: number): Outcome {
     const isCopy = copy.differences.length > 0;
     const notes = [...copy.notes, ...(isCopy ? planFinish(this.#survey).notes : [])];
-    return outcomeOf(
-      this.#record.stage,
-      { ...copy, notes },
-      ofSite,
-      isCopy ? this.#survey.reports : new Map(),
+    const all = { ...copy, ...joined(copy, ofSite), notes };
+    return {
+      stage: this.#record.stage,
+      ...summaryOf(all, isCopy ? this.#survey.reports : new Map()),
       heldMs,
-    );
+    };
   }
 }
 
@@ -396,17 +387,14 @@ function joined(...all: readonly Findings[]): Findings {
   };
 }
 
-function assertAccepted(action: string, all: readonly Findings[], accepted: readonly string[]): void {
+function assertAccepted(action: string, all: readonly Findings[], accept: readonly string[]): void {
   const obstacles = all.flatMap((each) => each.obstacles);
-  const losses = all.flatMap((each) => each.losses).filter(({ name }) => !accepted.includes(name));
+  const losses = all.flatMap((each) => each.losses).filter(({ name }) => !accept.includes(name));
   if (obstacles.length > 0) throw refused(action, obstacles);
-  const advice = `; review the losses with --dry-run, and confirm with --accept ${[...new Set(losses.map(({ name }) => shellWord(name)))].join(" ")}`;
-  if (losses.length > 0)
-    throw refused(
-      action,
-      losses.map(({ text }) => text),
-      advice,
-    );
+  if (losses.length === 0) return;
+  const names = [...new Set(losses.map(({ name }) => shellWord(name)))].join(" ");
+  const texts = losses.map(({ text }) => text);
+  throw refused(action, texts, `; review the losses with --dry-run, and confirm with --accept ${names}`);
 }
 
 function refused(action: string, [first, ...more]: readonly string[], advice = ""): FabricError {

@@ -1,5 +1,4 @@
 /** The one record of a move. The write that changes its stage is the moment at which the authority changes. */
-
 import * as z from "zod";
 import { parseJson } from "../../../base/text/index.ts";
 import { putRecord, readKeys, type Store } from "../../../store/index.ts";

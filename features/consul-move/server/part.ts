@@ -37,16 +37,8 @@ export const consulMovePart = serverPart({
       (loading ??= import("./site-move.ts").then(({ SiteMove }) => {
         const { dataDir } = options;
         const limits = { acl: api.acl?.defaultPolicy ?? "off", valueBytesMax: api.kvValueBytesMax } as const;
-        return new SiteMove({
-          store,
-          registry,
-          clock,
-          log,
-          dataDir,
-          known,
-          ask: questions.ask.bind(questions),
-          ...limits,
-        });
+        const ask = questions.ask.bind(questions);
+        return new SiteMove({ store, registry, clock, log, dataDir, known, ask, ...limits });
       }));
     teardown.add("move from Consul", async () => (await loading)?.close());
     const follow = () => {

@@ -14,10 +14,6 @@ const choices = {
   dryRun: flag("Only report."),
   accept: z.array(z.string()).default([]).describe("The names of the losses to accept."),
 };
-const chosen = (body: { dryRun: boolean; accept: string[] }) => ({
-  isDryRun: body.dryRun,
-  accepted: body.accept,
-});
 
 export function consulMoveOperations(
   load: () => Promise<Pick<SiteMove, "order" | "run">>,
@@ -60,19 +56,19 @@ export function consulMoveOperations(
       },
     }),
     command("import", "Copies Consul's data to Heddle.", z.strictObject(choices), (move, body) =>
-      move.import(chosen(body)),
+      move.import(body),
     ),
     command(
       "switch",
       "Makes Heddle the authority on all hosts together.",
       z.strictObject({ ...choices, back: flag("Make Consul the authority again.") }),
-      (move, body) => move[body.back ? "switchBack" : "switchToHeddle"](chosen(body)),
+      (move, body) => move[body.back ? "switchBack" : "switchToHeddle"](body),
     ),
     command(
       "finish",
       "Ends the move: Heddle takes Consul's place on every host.",
       z.strictObject(choices),
-      (move, body) => move.finish(chosen(body)),
+      (move, body) => move.finish(body),
     ),
   ];
 }

@@ -1,5 +1,4 @@
 /** Asks the agents of the site how far they have followed the move. */
-
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";

@@ -1,11 +1,8 @@
 /** A server's work in a move: it runs the commands, ends a switch whose server is lost, and watches the Consul of its host. */
-
 import { type ApiHandler, type ApiRequest, type ComponentStatus, problemRows } from "../../../api/index.ts";
-import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { Runner } from "../../../base/clock/index.ts";
 import type { FabricError } from "../../../base/errors/index.ts";
 import type { Log } from "../../../daemon/process/index.ts";
-import type { Registry } from "../../../registry/index.ts";
-import type { Store } from "../../../store/index.ts";
 import type { ConsulApi } from "../consul-api.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
@@ -14,8 +11,8 @@ import type { Order, Outcome } from "../messages.ts";
 import { refusal } from "../refusals.ts";
 import { withCommandLock } from "./command-lock.ts";
 import { markOf, readAllKeys } from "./consul-keys.ts";
-import type { AclMode } from "./heddle-api.ts";
 import { HiddenDelays } from "./hidden-delays.ts";
+import type { Sides } from "./importer.ts";
 import { LeftConsul } from "./left-consul.ts";
 import { MoveCommand } from "./move-command.ts";
 import { endOf, isUnderWay, orderOf, parseMove, readMove, writeMove } from "./move-record.ts";
@@ -25,14 +22,10 @@ import { fenced } from "./write-fence.ts";
 const { watchEveryMs, consulTimeoutMs } = consulMoveLimits;
 const heldWatchEveryMs = 250;
 
-export interface SiteMoveOptions {
-  readonly store: Store;
-  readonly registry: Registry;
-  readonly clock: Clock;
+export interface SiteMoveOptions
+  extends Pick<Sides, "store" | "registry" | "clock" | "acl" | "valueBytesMax"> {
   readonly log: Log;
   readonly dataDir: string;
-  readonly acl: AclMode;
-  readonly valueBytesMax: number | undefined;
   readonly ask: SiteHostsOptions["ask"];
   /** Returns the record as this server last saw it. */
   readonly known: () => string | undefined;
@@ -79,12 +72,15 @@ export class SiteMove {
 
   /** The command goes on if its client leaves. */
   run(work: (command: MoveCommand) => Promise<Outcome>, needsConsul = true): Promise<Outcome> {
-    const { registry, clock, acl, valueBytesMax, ask } = this.#options;
-    const hosts = new SiteHosts({ clock, registry, ask });
+    const shared = {
+      ...this.#options,
+      hosts: new SiteHosts(this.#options),
+      delays: this.#delays,
+      left: this.#left,
+    };
     const locked = (consul: ConsulApi) =>
-      withCommandLock(this.#options.store, clock, async (store) => {
-        const sides = { consul, store, registry, acl, valueBytesMax, delays: this.#delays, left: this.#left };
-        const command = await MoveCommand.begin(sides, hosts, clock);
+      withCommandLock(shared.store, shared.clock, async (store) => {
+        const command = await MoveCommand.begin({ ...shared, consul, store });
         return work(command).finally(() => command.end().catch(() => undefined));
       });
     return this.#withConsul(locked, needsConsul);

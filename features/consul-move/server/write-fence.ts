@@ -1,5 +1,4 @@
 /** Refuses the writes to Heddle's copy of keys, sessions, tokens, queries and external nodes while Consul is their authority. */
-
 import { unescape as percentDecode } from "node:querystring";
 import { type ApiHandler, type ApiResponse, pathOf } from "../../../api/index.ts";
 import type { Store } from "../../../store/index.ts";

@@ -56,7 +56,7 @@ export function loss(name: string, text: string): Loss {
 
 /** Returns a function that adds a loss to the list. */
 export function addingTo(losses: Loss[]): (name: string, text: string) => void {
-  return (name, text) => void losses.push(loss(name, text));
+  return (name, text) => losses.push(loss(name, text));
 }
 
 export const findingsShape = z.object({

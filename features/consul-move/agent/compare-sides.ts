@@ -11,7 +11,8 @@ import { type HostPort, isWildcard, printHostPort } from "../../../daemon/index.
 import { queryDns } from "../../../dns/index.ts";
 import { read } from "../consul-api.ts";
 import { readMembers } from "../consul-members.ts";
-import { type ConsulSettings, parseListeners } from "../host/consul-settings.ts";
+import type { ConsulSettings } from "../host/consul-settings.ts";
+import { parseListeners } from "../host/follow-settings.ts";
 import type { LocalConsul } from "../host/local-consul.ts";
 import { spareOffset } from "../host/places.ts";
 import { consulMoveLimits } from "../limits.ts";

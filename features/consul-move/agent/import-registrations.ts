@@ -145,7 +145,8 @@ function flawOf(
   if (definition === undefined)
     return `check ${id} has no definition in Consul's data directory; ${filesFix}`;
   if (typeof definition === "string") return `check ${id}: ${definition}`;
-  return orReason(() => void own.assertAccepts({ ...definition, id, serviceId }));
+  const flaw = orReason(() => own.assertAccepts({ ...definition, id, serviceId }));
+  return typeof flaw === "string" ? flaw : undefined;
 }
 
 /** Heddle runs the probes itself. The heartbeats of TTL checks go to Consul. */

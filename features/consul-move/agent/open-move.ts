@@ -8,8 +8,8 @@ import { type AgentContext, type AgentHooks, readMessage } from "../../../daemon
 import type { HostPort } from "../../../daemon/index.ts";
 import { anonymousSecret, type Rights } from "../../../registry/index.ts";
 import { tokenFix } from "../consul-api.ts";
-import { parseListeners } from "../host/consul-settings.ts";
 import { readDefaultToken } from "../host/default-token.ts";
+import { parseListeners } from "../host/follow-settings.ts";
 import { LocalConsul } from "../host/local-consul.ts";
 import { MoveFiles } from "../host/move-files.ts";
 import { spareOffset } from "../host/places.ts";

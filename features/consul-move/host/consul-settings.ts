@@ -3,7 +3,6 @@
  * `DebugConfig` is no stable interface, so a field that some release lacks has the value that this release behaves by.
  */
 import * as z from "zod";
-import { type HostPort, parseHostPort } from "../../../daemon/index.ts";
 import { type ConsulApi, read } from "../consul-api.ts";
 
 const texts = z.array(z.string()).default([]);
@@ -111,10 +110,6 @@ export async function readSettings(consul: ConsulApi): Promise<ConsulSettings> {
     },
     refusals: refusalsOf(config),
   };
-}
-
-export function parseListeners(texts: readonly string[]): readonly HostPort[] {
-  return texts.map((text) => parseHostPort("an address of Consul", text));
 }
 
 function addressesOf(urls: readonly string[]): string[] {

@@ -9,7 +9,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { covers, type HostPort, isWildcard, parseHostPort, printHostPort } from "../../../daemon/index.ts";
 import { containerDns } from "../../../host/index.ts";
 import { etcdPorts } from "../../../store/index.ts";
-import { type ConsulSettings, parseListeners } from "./consul-settings.ts";
+import type { ConsulSettings } from "./consul-settings.ts";
 import type { FollowedSettings } from "./move-files.ts";
 import { spareOffset } from "./places.ts";
 
@@ -174,6 +174,10 @@ function scripts({ scripts }: ConsulSettings, { consulUid }: HostFacts, given: G
 function pairs(values: Readonly<Record<string, string>> = {}): readonly string[] | undefined {
   const texts = Object.entries(values).map(([key, value]) => `${key}=${value}`);
   return texts.length > 0 ? texts : undefined;
+}
+
+export function parseListeners(texts: readonly string[]): readonly HostPort[] {
+  return texts.map((text) => parseHostPort("an address of Consul", text));
 }
 
 function refused(why: string): FabricError {

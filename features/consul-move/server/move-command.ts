@@ -36,7 +36,7 @@ const holdOverheadMs = 500;
 const attemptPauseMs = 1000;
 const writtenPast = "Consul's keys have changed since the switch; `heddle status` names them";
 const unasked =
-  "this server cannot ask Consul for the hosts and writes that would end with it; use a server whose Consul runs, set this one up again with a valid CONSUL_HTTP_TOKEN, or stop Consul's servers";
+  "this server cannot ask Consul for the hosts and writes that would end with it; use a server whose Consul runs under systemd, or set this one up again with a valid CONSUL_HTTP_TOKEN";
 const lostCopy =
   "Heddle's store was lost or restored, and may be older than Consul's data; finish the move, or run `heddle down --purge --force` on every host to return to Consul's data of the switch";
 

@@ -27,8 +27,8 @@ export function fencedStore(store: Store, fence: Fence, onLost: () => void): Sto
       );
     }
     const { results, ...answer } = await store.txn({
+      ...request,
       compare: [...(request.compare ?? []), { key, createRevision }],
-      success: request.success,
       failure: [{ op: "get", key }, ...failure],
     });
     if (answer.succeeded) return { ...answer, results };

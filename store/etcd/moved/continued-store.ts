@@ -55,9 +55,10 @@ export class ContinuedStore implements Store {
     return { revision: origins.revision(revision), items: items.map((item) => origins.item(item)), more };
   }
 
-  async txn({ compare = [], success, failure = [] }: Txn): Promise<TxnResult> {
+  async txn({ compare = [], success, failure = [], ...options }: Txn): Promise<TxnResult> {
     const origins = this.#origins;
     const { revision, succeeded, results } = await this.#etcd.txn({
+      ...options,
       compare: compare.map((each) => origins.etcdCompare(each)),
       success: success.map((operation) => this.#etcdOperation(operation)),
       failure: failure.map((operation) => this.#etcdOperation(operation)),

@@ -12,6 +12,8 @@ export const consulMoveLimits = {
   switchAttemptsMax: 3,
   /** Time in which all hosts must follow an order other than the hold. */
   orderWaitMs: 30_000,
+  /** Time in which a host must report its survey or its comparison. A comparison that finds a difference takes at least 3 s. */
+  reportWaitMs: 15_000,
   /** Lease of the server that carries out a command. The other servers abort its switch after this time. */
   commandLeaseMs: 5000,
   /** Time for which a redirect waits for a pause on an older connection, before it resets that connection. */

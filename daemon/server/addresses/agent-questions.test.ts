@@ -89,3 +89,11 @@ test("ask() refuses more than lookupsMax look-ups at a time", async () => {
   await Promise.all(waiting);
   expect(await questions.ask([], "{}")).toEqual(new Map());
 });
+
+test("ask() waits for a slow agent as long as its caller allows", async () => {
+  const { answerWaitMs } = addressLimits;
+  const slow = () => clock.sleep(2 * answerWaitMs).then(() => "late");
+  const asking = server(undefined, { n1: slow }).ask(["n1"], "{}", 3 * answerWaitMs);
+  await clock.advance(2 * answerWaitMs);
+  expect((await asking).get("n1")).toEqual({ json: "late" });
+});

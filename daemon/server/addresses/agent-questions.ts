@@ -94,9 +94,13 @@ export class AgentQuestions {
     this.#ending.abort();
   }
 
-  /** Returns a reply for each node, after `answerWaitMs` at the latest. @throws CONTROL_LIMIT */
-  async ask(nodes: readonly string[], json: string): Promise<ReadonlyMap<string, Reply>> {
-    const { lookupsMax, answerWaitMs } = addressLimits;
+  /** Returns a reply for each node, after `waitMs` at the latest. @throws CONTROL_LIMIT */
+  async ask(
+    nodes: readonly string[],
+    json: string,
+    waitMs: number = addressLimits.answerWaitMs,
+  ): Promise<ReadonlyMap<string, Reply>> {
+    const { lookupsMax } = addressLimits;
     if (this.#pending >= lookupsMax)
       throw new FabricError(
         "CONTROL_LIMIT",
@@ -109,7 +113,7 @@ export class AgentQuestions {
     const done = new AbortController();
     this.#pending += 1;
     try {
-      await waitAtMost(this.#options.clock, answerWaitMs, this.#collect(nodes, json, replies, done.signal));
+      await waitAtMost(this.#options.clock, waitMs, this.#collect(nodes, json, replies, done.signal));
     } finally {
       this.#pending -= 1;
       done.abort();

@@ -3,6 +3,7 @@ import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { parseJson, shellWord, someOf } from "../../../base/text/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
+import { consulMoveLimits } from "../limits.ts";
 import { type HostReport, hostReportShape, type Question, questionKind } from "../messages.ts";
 import { refusal } from "../refusals.ts";
 
@@ -11,7 +12,11 @@ type Reply = { readonly json: string } | { readonly reason: string };
 export interface SiteHostsOptions {
   readonly clock: Clock;
   readonly registry: Pick<RegistryReads, "nodes" | "isLive">;
-  readonly ask: (nodes: readonly string[], json: string) => Promise<ReadonlyMap<string, Reply>>;
+  readonly ask: (
+    nodes: readonly string[],
+    json: string,
+    waitMs?: number,
+  ) => Promise<ReadonlyMap<string, Reply>>;
 }
 
 export interface Survey {
@@ -84,6 +89,7 @@ export class SiteHosts {
     for (const [node, reply] of await this.#options.ask(
       nodes,
       JSON.stringify({ kind: questionKind, isSurvey: false, ...question }),
+      question.wants && consulMoveLimits.reportWaitMs,
     )) {
       const { data } = hostReportShape.safeParse("json" in reply && parseJson(reply.json));
       if (data) reports.set(node, data);

@@ -95,7 +95,7 @@ const rows = `
 /v1/event/list | GET | - | event:read | empty empty empty yes
 /v1/exported-services | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/health/checks/* | GET | - | node:read service:read | empty yes yes yes
-/v1/health/connect/* | GET | service:read | node:read | no yes yes yes
+/v1/health/connect/* | GET | - | node:read service:read | empty yes yes yes
 /v1/health/ingress/* | GET PUT POST DELETE | - | - | 501 501 501 501
 /v1/health/node/* | GET | - | node:read service:read | empty part yes yes
 /v1/health/service/* | GET | - | node:read service:read | empty yes yes yes

@@ -11,7 +11,6 @@ import { sortedNear } from "../near.ts";
 export function healthRoutes(context: ReadContext): readonly Route[] {
   const instances = (kind: "service" | "connect") => (call: Call) => {
     const name = nameArgument(call, "Missing service name");
-    if (kind === "connect") call.rights().assert("service", name, "read");
     const passing = call.query.flag("passing", "Invalid value for ?passing");
     const meta = nodeMetaOf(call.query);
     const hasTags = tagFilter(call.query.all("tag"));

@@ -242,7 +242,7 @@ test("with encryption, it cannot pose as another node on a direct path or by VXL
     `ip link set lo up; ip link set forged arp off up
      for ip in ${lost.address} ${sources.join(" ")}; do ip address add $ip dev lo; done
      ip link add tunnel address ${mac(lost, "heddle0")} up type vxlan id ${vni} local ${lost.address} remote ${h1.address} dstport 4789
-     ip route add ${h1.address} dev forged; ip neighbour add ${h1.address} dev forged lladdr ${mac(h1, "eth0")}`,
+     ip route add ${h1.address} dev forged; ip neighbour replace ${h1.address} dev forged lladdr ${mac(h1, "eth0")}`,
   ]);
   const forge = async (link: string, nextHop: string | undefined) => {
     const found: string[] = [];

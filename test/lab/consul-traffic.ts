@@ -249,9 +249,12 @@ async function contend(client: Client, lock: string, termOf: () => unknown): Pro
 const sessionJson = JSON.stringify({ Name: "contender", TTL: "15s", LockDelay: "1s" });
 const renewEveryMs = 5000;
 
-/** The child of `consul lock` takes a lock of the kernel too, which fails if another child has it. */
+/**
+ * The child of `consul lock` takes a lock of the kernel too, which fails if another child has it. The child holds it itself, because
+ * the command ends only that process before it releases a lost lock.
+ */
 async function contendByCommand(client: Client, { consul, token, directory }: HostTraffic): Promise<void> {
-  const child = `flock -n -E 99 ${join(directory, "command.lock")} sleep 2; [ $? != 99 ] || echo second holder`;
+  const child = `exec 9>${join(directory, "command.lock")}; flock -n 9 || echo second holder; exec sleep 2`;
   for (;;) {
     const startMs = nowMs();
     const { status, stdout, stderr } = await runAsync([consul, "lock", "traffic/command", child], {

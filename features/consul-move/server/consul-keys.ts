@@ -1,4 +1,5 @@
 /** Reads Consul's keys and sessions. Every read is confirmed by Consul's leader. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as z from "zod";
 import { BodyFields, readSession } from "../../../api/index.ts";
 import type { KvRecord, SessionSpec } from "../../../registry/index.ts";
@@ -26,11 +27,17 @@ interface KeyJson {
   readonly ModifyIndex: number;
 }
 
-/** Consul has no list of changes, so this reads all keys. @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED */
+/**
+ * Consul has no list of changes, so this reads all keys. Each step over all of them has its own turn, because agents leave a
+ * server that is silent for `silenceMinMs`, and their writes in progress then fail.
+ * @throws MOVE_CONSUL_UNREACHABLE, MOVE_REQUEST_REFUSED
+ */
 export async function readAllKeys(consul: ConsulApi): Promise<ConsulKeys> {
   const { index, text } = await readIndexed(consul, "/v1/kv/?recurse&consistent");
+  await nextTurn();
   // The flags of locks exceed 2^53. A quote inside a string has a backslash, so only the field matches.
   const listed: readonly KeyJson[] = JSON.parse(text.replaceAll(/"Flags": ?(\d{16,})/g, '"Flags":"$1"'));
+  await nextTurn();
   const keys = listed.map(({ Key, Value, Flags, LockIndex, Session, ModifyIndex }) => ({
     key: Key,
     value: Buffer.from(Value ?? "", "base64"),
@@ -45,6 +52,7 @@ export async function readAllKeys(consul: ConsulApi): Promise<ConsulKeys> {
       /"Key": ?("(?:[^"\\]|\\[^u]|\\u(?!fffd))*\\ufffd(?:[^"\\]|\\.)*")/g,
     ),
   ];
+  await nextTurn();
   return { index, keys, garbled: garbled.map(([, name = ""]) => JSON.parse(name)) };
 }
 

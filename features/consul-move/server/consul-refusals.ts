@@ -7,7 +7,7 @@ const oddName = /^[\s/]|\s$|\/\/|(?:^|\/)\.\.?(?:\/|$)/;
 
 /** Since 1.22, Consul also refuses a name with a percent escape that decodes to a text with a space or two dots. */
 export function isOddKey(key: string, version: string): boolean {
-  const isDecoded = compareVersions(version, "1.22") >= 0 && /^[^%]*(?:%[\da-f]{2}[^%]*)+$/i.test(key);
+  const isDecoded = /^[^%]*(?:%[\da-f]{2}[^%]*)+$/i.test(key) && compareVersions(version, "1.22") >= 0;
   return oddName.test(key) || (isDecoded && / |%20|(?:\.|%2e){2}/i.test(key));
 }
 

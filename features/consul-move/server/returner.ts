@@ -5,6 +5,7 @@
  * goes to a guard: a session like the holder's that nobody renews. The key thus becomes free as if the holder had vanished,
  * unless the holder releases it while the hosts are still redirected.
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
@@ -116,7 +117,9 @@ export class Returner {
     const oddNames = someOf(odd.map(({ key }) => JSON.stringify(key)));
     if (odd.length > 0)
       lose("key-names", `Consul's API cannot address ${oddNames}, so rename or lose these keys`);
+    await nextTurn();
     const { puts, deletes, difference } = compareKeys(desired, keys);
+    await nextTurn();
     for (const [{ key, value }] of puts)
       if (value.length > valueBytesMax)
         lose("large-keys", `key ${key} needs a higher kv_max_value_size in Consul`);
